@@ -23,8 +23,8 @@ static bool host_is_possible(const char *host)
 static bool pool_has_host(const struct pool_spec *p, const char *host)
 {
 	for (uint32_t i = 0; p != NULL && i < p->server_count; i++)
-		for (uint32_t k = 0; k < server_copy_count(&p->servers[i]); k++)
-			if (strcmp(server_copy_at(&p->servers[i], k).endpoint.host, host) == 0)
+		for (uint32_t k = 0; k < server_instance_count(&p->servers[i]); k++)
+			if (strcmp(server_instance_at(&p->servers[i], k).endpoint.host, host) == 0)
 				return true;
 	return false;
 }
@@ -87,8 +87,8 @@ bool new_addresses_check(const struct pool_spec *old, const struct pool_spec *wa
 {
 	for (uint32_t i = 0; i < wanted->server_count; i++) {
 		const struct server_spec *s = &wanted->servers[i];
-		for (uint32_t k = 0; k < server_copy_count(s); k++) {
-			const char *host = server_copy_at(s, k).endpoint.host;
+		for (uint32_t k = 0; k < server_instance_count(s); k++) {
+			const char *host = server_instance_at(s, k).endpoint.host;
 			struct err_at at;
 			if (check_host(s, host, &at) || pool_has_host(old, host)) continue;
 			*why_out = at;

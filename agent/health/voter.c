@@ -33,7 +33,7 @@ static void voter_on_vote(void *ctx, const struct nanny_vote *v)
 	struct voter *voter = ctx;
 	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
 	if (v->restarted) log_notice("pool %s: server %s was restarted", v->pool, v->server);
-	if (v->restarted) restarts_note(voter->restarts, v->pool, v->server, v->process);
+	if (v->restarted) restarts_record(voter->restarts, v->pool, v->server, v->process);
 	if (!v->changed && !v->bad) return;
 	if (v->changed) voter_count(voter, v);
 	node_name(node, v->server);

@@ -78,7 +78,7 @@ static bool is_unlabelled_ancestor(const struct server_case *c, const struct cop
 				   const struct copy *copy)
 {
 	const struct replica_view *v = &copy->view;
-	return c->has_record && !c->record.is_doubted && !v->has_label &&
+	return c->has_record && !c->record.is_unverified && !v->has_label &&
 	       (strcmp(v->role.history, primary->view.history_before) == 0 ||
 		(copy->is_listed && v->has_progress_key));
 }
@@ -300,7 +300,7 @@ static enum admission admit_others(const struct server_case *c, const struct cop
 		/* The operator has confirmed the loss of this instance's keys. Record the instance
 		 * as a follower right away. Otherwise it would have to join later, and
 		 * admission_may_join() would refuse it again because of those keys. */
-		const struct copy_process process = copy_process_of(copy);
+		const struct instance_process process = copy_process_of(copy);
 		primary_record_set_follower(record, &process, FOLLOWER_ACTIVE);
 	}
 	return ADMISSION_GOOD;
@@ -334,7 +334,7 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 		snprintf(out->primary.address, sizeof(out->primary.address), "%s", n.host->address);
 		snprintf(out->primary.process, sizeof(out->primary.process), "unknown");
 		out->term = n.term;
-		out->is_doubted = true;
+		out->is_unverified = true;
 		return ADMISSION_GOOD;
 	}
 	if (verdict != ADMISSION_GOOD) return verdict;

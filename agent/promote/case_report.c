@@ -93,8 +93,8 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
 	const struct replica_report *in_step = NULL, *other = NULL;
-	for (uint32_t i = 0; i < r->copy_count; i++) {
-		const struct replica_report *copy = &r->copies[i];
+	for (uint32_t i = 0; i < r->instance_count; i++) {
+		const struct replica_report *copy = &r->instances[i];
 		if (copy->role == REPLICA_ROLE_REPLICA) in_step = copy;
 		else if (copy->role != REPLICA_ROLE_PRIMARY && (!other || copy->problem[0]))
 			other = copy;
@@ -137,9 +137,10 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 					    .needs_operator = c->needs_operator };
 	const bool has_failed = c->has_record && !primary && c->why[0];
 	const struct copy *newest = has_failed ? forced_choice(c) : NULL;
-	for (uint32_t i = 0; i < c->copy_count && out->copy_count <= PRIMARIES_FOLLOWERS_MAX; i++) {
+	for (uint32_t i = 0; i < c->copy_count && out->instance_count <= PRIMARIES_FOLLOWERS_MAX;
+	     i++) {
 		if (!c->copies[i]->is_listed) continue;
-		struct replica_report *copy = &out->copies[out->copy_count++];
+		struct replica_report *copy = &out->instances[out->instance_count++];
 		report_copy(c, primary, c->copies[i], copy);
 		if (has_failed) report_data(c, newest, c->copies[i], &copy->data);
 	}

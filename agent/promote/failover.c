@@ -59,7 +59,7 @@ static bool has_writes_of(const struct server_case *c, const struct copy *copy,
 bool failover_has_proof(const struct server_case *c, const struct copy *copy)
 {
 	uint32_t count = 0;
-	if (c->record.alone || c->record.is_doubted || !copy->is_answering ||
+	if (c->record.alone || c->record.is_unverified || !copy->is_answering ||
 	    !progress_has_data(c, copy) || fitness_is_damaged(c, copy) ||
 	    primary_record_is_damaged(&c->record, copy->address))
 		return false;
@@ -175,7 +175,7 @@ static enum outlook judge(const struct server_case *c, char *why)
 {
 	enum outlook outlook = OUTLOOK_SAFE;
 	if (failover_is_possible(c)) return OUTLOOK_SAFE;
-	if (c->record.is_doubted) {
+	if (c->record.is_unverified) {
 		SAY(why, "the tree is older than the servers, as if it came from a backup");
 		return OUTLOOK_LOSSY;
 	}
@@ -302,7 +302,7 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 		SAY(why,
 		    "it was alone, and is back without its data: if its files still exist, start "
 		    "it with them");
-	else if (more && c->record.alone && !c->record.is_doubted)
+	else if (more && c->record.alone && !c->record.is_unverified)
 		SAY(why, "%.100s %s, but no instance is known to have every write", more->address,
 		    more->is_answering ? "may have more writes"
 				       : "does not answer and may have more");
@@ -330,7 +330,7 @@ bool failover_next(struct server_case *c, const char *fault, struct step *out)
 	const enum outlook outlook = judge(c, why);
 	explain(c, fault, outlook == OUTLOOK_SAFE ? "a replica is being promoted" : why);
 	case_hurry(c, WAITING_POLL_MS);
-	if (c->nannies == NANNIES_FIND_GOOD && !c->has_wish && !c->record.is_doubted &&
+	if (c->nannies == NANNIES_FIND_GOOD && !c->has_wish && !c->record.is_unverified &&
 	    !(primary && primary->is_answering)) {
 		explain(c, fault, "most nannies still reach it, so no replica is promoted");
 		c->is_vetoed = true;

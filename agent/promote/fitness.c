@@ -19,14 +19,14 @@ enum {
 
 /* True if the replica's version can replicate from the primary's. A replica that is older than its
  * primary may fail to read the primary's snapshots, or may skip some of the primary's commands. */
-static bool can_follow(const struct copy_traits *replica, const struct copy_traits *primary)
+static bool can_follow(const struct instance_traits *replica, const struct instance_traits *primary)
 {
 	if (replica->is_valkey == primary->is_valkey) return replica->version >= primary->version;
 	if (replica->is_valkey) return primary->version <= LAST_COMMON_VERSION;
 	return primary->version < FIRST_OWN_VALKEY && replica->version >= LAST_COMMON_VERSION;
 }
 
-static bool check_version(const struct copy_traits *primary, const struct copy_traits *own,
+static bool check_version(const struct instance_traits *primary, const struct instance_traits *own,
 			  char *why)
 {
 	if (own->version == 0 || can_follow(own, primary)) return true;
@@ -42,8 +42,8 @@ static bool check_version(const struct copy_traits *primary, const struct copy_t
 /* A replica with too few databases refuses its primary's SELECT. It then runs the following writes
  * in the wrong database, and still confirms them. Such a replica also exits if a snapshot contains
  * a database that the replica does not have. */
-static bool check_databases(const struct server_case *c, const struct copy_traits *primary,
-			    const struct copy_traits *own, char *why)
+static bool check_databases(const struct server_case *c, const struct instance_traits *primary,
+			    const struct instance_traits *own, char *why)
 {
 	if (!c->settings.uses_all_databases || own->database_count == 0 ||
 	    own->database_count >= primary->database_count)
@@ -53,8 +53,8 @@ static bool check_databases(const struct server_case *c, const struct copy_trait
 	return false;
 }
 
-static bool check_eviction_and_disk(const struct copy_traits *primary,
-				    const struct copy_traits *own, char *why)
+static bool check_eviction_and_disk(const struct instance_traits *primary,
+				    const struct instance_traits *own, char *why)
 {
 	if (own->eviction > primary->eviction)
 		SAY(why,
@@ -90,7 +90,7 @@ static uint64_t data_bytes(const struct replica_view *v)
 	return v->used_bytes > v->buffer_bytes ? v->used_bytes - v->buffer_bytes : 0;
 }
 
-static bool check_memory(const struct copy_traits *primary, const struct copy_traits *own,
+static bool check_memory(const struct instance_traits *primary, const struct instance_traits *own,
 			 uint64_t needed_bytes, char *why)
 {
 	const uint64_t limit = own->maxmemory_bytes;
@@ -102,7 +102,7 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 	return false;
 }
 
-static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
+static bool has_evicted(const struct instance_traits *primary, const struct replica_view *v)
 {
 	/* A replica that evicts keys is missing data that its primary has. A primary's evictions
 	 * are harmless, because they are replicated. This instance may once have been the primary,
@@ -132,7 +132,8 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 	return false;
 }
 
-static bool check_damage(const struct copy_traits *primary, const struct replica_view *v, char *why)
+static bool check_damage(const struct instance_traits *primary, const struct replica_view *v,
+			 char *why)
 {
 	if (v->skipped_count > 0)
 		SAY(why, "has skipped commands of its primary (unexpected_error_replies); fix the "
@@ -148,7 +149,7 @@ static bool check_damage(const struct copy_traits *primary, const struct replica
 static bool check_settings(const struct server_case *c, const struct copy *primary,
 			   const struct copy *copy, char *why)
 {
-	const struct copy_traits *traits = primary ? &primary->view.traits : &c->record.traits;
+	const struct instance_traits *traits = primary ? &primary->view.traits : &c->record.traits;
 	const struct replica_view *v = &copy->view;
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
@@ -173,7 +174,7 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
 		   char why[REPORT_WHY_SIZE])
 {
-	const struct copy_traits *traits = primary ? &primary->view.traits : &c->record.traits;
+	const struct instance_traits *traits = primary ? &primary->view.traits : &c->record.traits;
 	return (traits->version == 0 || check_version(traits, &copy->view.traits, why)) &&
 	       check_databases(c, traits, &copy->view.traits, why) && check_health(c, copy, why) &&
 	       check_damage(traits, &copy->view, why) && check_settings(c, primary, copy, why);
@@ -193,7 +194,7 @@ bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 static bool may_catch_up(const struct server_case *c, const struct copy *copy)
 {
 	const struct copy *primary = case_primary(c);
-	const struct copy_traits *own = &copy->view.traits, *theirs = &primary->view.traits;
+	const struct instance_traits *own = &copy->view.traits, *theirs = &primary->view.traits;
 	if (own->version == 0 || can_follow(own, theirs) || progress_can_resume(c, copy, primary))
 		return true;
 	return own->is_valkey == theirs->is_valkey && own->version >= 8000 &&
@@ -203,7 +204,7 @@ static bool may_catch_up(const struct server_case *c, const struct copy *copy)
 bool fitness_can_follow(const struct server_case *c, const struct copy *copy)
 {
 	char why[REPORT_WHY_SIZE];
-	const struct copy_traits *traits = &case_primary(c)->view.traits;
+	const struct instance_traits *traits = &case_primary(c)->view.traits;
 	return may_catch_up(c, copy) && check_databases(c, traits, &copy->view.traits, why) &&
 	       check_health(c, copy, why) && check_damage(traits, &copy->view, why);
 }
@@ -213,7 +214,7 @@ bool fitness_is_damaged(const struct server_case *c, const struct copy *copy)
 	return copy->view.skipped_count > 0 || has_evicted(&c->record.traits, &copy->view);
 }
 
-bool fitness_same_traits(const struct copy_traits *a, const struct copy_traits *b)
+bool fitness_same_traits(const struct instance_traits *a, const struct instance_traits *b)
 {
 	return a->version == b->version && a->is_valkey == b->is_valkey &&
 	       a->persists == b->persists && a->eviction == b->eviction &&

@@ -34,6 +34,6 @@ bool fitness_can_follow(const struct server_case *c, const struct copy *copy);
 /* True if the instance's statistics show that, as a replica, it has skipped commands of its primary
  * or has evicted keys. */
 bool fitness_is_damaged(const struct server_case *c, const struct copy *copy);
-bool fitness_same_traits(const struct copy_traits *a, const struct copy_traits *b);
+bool fitness_same_traits(const struct instance_traits *a, const struct instance_traits *b);
 
 #endif

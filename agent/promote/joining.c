@@ -75,7 +75,7 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 			 enum follower_state state, const char *what, struct step *out)
 {
 	struct primary_record next = c->record;
-	const struct copy_process process = copy_process_of(copy);
+	const struct instance_process process = copy_process_of(copy);
 	primary_record_set_follower(&next, &process, state);
 	return step_record(out, &next, "replica %s %s", copy->address, what);
 }

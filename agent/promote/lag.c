@@ -25,8 +25,8 @@ static void measure(struct copy *copy, const struct replica_view *primary)
 	 * any writes over it. So measure the lag only after the coordinator has made the primary
 	 * send data (STEP_NUDGE). */
 	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
-	replica_progress_note(&n->progress, v->role.offset, primary->role.offset,
-			      primary->asked_us);
+	replica_progress_record(&n->progress, v->role.offset, primary->role.offset,
+				primary->asked_us);
 }
 
 /* True if the follower's confirmations can be trusted. They cannot if the follower is "damaged": it

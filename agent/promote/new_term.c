@@ -49,7 +49,7 @@ struct primary_record new_term_record(const struct server_case *c, const struct 
 	next.heir_since = 0;
 	next.follower_count = 0;
 	next.alone = true;
-	next.is_doubted = false;
+	next.is_unverified = false;
 	next.cutoff = (struct data_position){ next.term, 0 };
 	next.has_uncounted_writes |= c->notes.counting.uncounted_us != 0;
 	primary_record_remove_damaged(&next, copy->address);
@@ -58,7 +58,7 @@ struct primary_record new_term_record(const struct server_case *c, const struct 
 
 void new_term_keep_follower(struct primary_record *record, const struct copy *copy)
 {
-	const struct copy_process process = copy_process_of(copy);
+	const struct instance_process process = copy_process_of(copy);
 	if (!copy->is_listed || record->follower_count == PRIMARIES_FOLLOWERS_MAX ||
 	    strcmp(process.process, record->primary.process) == 0 ||
 	    primary_record_is_damaged(record, copy->address))

@@ -105,7 +105,8 @@ static void take(struct primaries_node *l)
 			 "promoted until all instances of a server have answered",
 			 l->path, (unsigned long long)l->next.serial, (unsigned long long)seen);
 		l->next.serial = seen;
-		for (uint32_t i = 0; i < l->next.count; i++) l->next.records[i].is_doubted = true;
+		for (uint32_t i = 0; i < l->next.count; i++)
+			l->next.records[i].is_unverified = true;
 	}
 	l->state = PRIMARIES_NODE_TAKING;
 	write_next(l);

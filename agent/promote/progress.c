@@ -119,7 +119,7 @@ bool progress_covers(const struct server_case *c, const struct copy *a, const st
 	    primary_record_follower(&c->record, silent->address);
 	if (silent == case_primary(c) || (follower && follower->state != FOLLOWER_DISCONNECTED))
 		return false;
-	return !c->record.is_doubted && c->record.cutoff.term != 0 &&
+	return !c->record.is_unverified && c->record.cutoff.term != 0 &&
 	       data_position_compare(progress_position(c, a), c->record.cutoff) >= 0;
 }
 

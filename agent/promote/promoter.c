@@ -21,7 +21,7 @@ struct promoter_entry {
 	struct promoter_entry *next;
 	struct promoter *promoter;
 	struct server_driver *driver;
-	char name[COPY_SERVER_SIZE];
+	char name[SERVER_NAME_SIZE];
 	char wish_path[STORE_PATH_MAX];
 	/* The stat of the node that holds an operator's request for a promotion (a "wish"), if the
 	 * driver is working on such a request. */
@@ -143,7 +143,7 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 		return admission_first_record(c, &first, why) == ADMISSION_ABSENT
 			   ? ADMISSION_GOOD
 			   : ADMISSION_PENDING;
-	if (c->record.is_doubted || healthy_primary_is_active(c)) return ADMISSION_GOOD;
+	if (c->record.is_unverified || healthy_primary_is_active(c)) return ADMISSION_GOOD;
 	const struct copy *primary = case_primary(c);
 	if (!primary || !primary->is_answering || !primary->why[0]) return ADMISSION_PENDING;
 	snprintf(why, REPORT_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,

@@ -329,7 +329,7 @@ static void on_clients(void *ctx, const struct server_answer *a)
 	if (a->why) return;
 	struct batch kills = { 0 };
 	struct slice rest = resp_text(a->bytes);
-	char own[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE], text[24];
+	char own[sizeof(LINK_NAME_PREFIX) + COORDINATOR_TOKEN_SIZE], text[24];
 	snprintf(own, sizeof(own), LINK_NAME_PREFIX "%s", l->leadership->token);
 	for (struct listed_client client; client_list_next(&rest, &client);) {
 		const struct slice name = client_list_field(client.line, "name");
@@ -411,7 +411,7 @@ static void on_up(void *ctx)
 {
 	struct replica_link *l = ctx;
 	struct batch b = { 0 };
-	char name[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE];
+	char name[sizeof(LINK_NAME_PREFIX) + COORDINATOR_TOKEN_SIZE];
 	note_answer(l);
 	l->state = LINK_NAMING;
 	l->copy->is_refusing = false;

@@ -34,7 +34,7 @@ struct leadership {
 	 * call it again later. */
 	bool (*is_confirmed_since)(void *ctx, uint64_t boot_us);
 	void *ctx;
-	char token[COPY_TOKEN_SIZE]; /* unique for each election of an agent */
+	char token[COORDINATOR_TOKEN_SIZE]; /* unique for each election of an agent */
 };
 
 struct replica_link_events {

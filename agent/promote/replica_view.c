@@ -222,12 +222,12 @@ void replica_view_read_config(struct replica_view *v, struct slice reply)
 }
 
 /* Extract the run_id from the name of a replica's user. `out` becomes "" for any other user. */
-static void process_of_user(struct slice user, char out[COPY_PROCESS_SIZE])
+static void process_of_user(struct slice user, char out[INSTANCE_PROCESS_SIZE])
 {
 	const size_t skip = strlen(REPLICA_USER_PREFIX);
 	out[0] = '\0';
 	if (slice_begins(user, SLICE(REPLICA_USER_PREFIX)))
-		keep((struct slice){ user.p + skip, user.n - skip }, out, COPY_PROCESS_SIZE);
+		keep((struct slice){ user.p + skip, user.n - skip }, out, INSTANCE_PROCESS_SIZE);
 }
 
 void replica_view_read_users(struct replica_view *v, struct slice reply)

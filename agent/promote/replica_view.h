@@ -38,7 +38,7 @@ struct replica_client {
 	uint64_t id;
 	/* The replica's run_id, taken from the name of the ACL user with which it logged in. It is
 	 * "" if the coordinator did not create that user. */
-	char process[COPY_PROCESS_SIZE];
+	char process[INSTANCE_PROCESS_SIZE];
 	char ip[VIEW_NAME_SIZE];
 	bool is_in_full_sync; /* the replica has acknowledged nothing yet */
 };
@@ -60,13 +60,14 @@ struct replica_view {
 
 	/* From INFO. */
 	struct redis_role role;
-	char history_before[COPY_PROCESS_SIZE]; /* master_replid2: its previous replication id */
+	char
+	    history_before[INSTANCE_PROCESS_SIZE]; /* master_replid2: its previous replication id */
 	/* second_repl_offset: below this offset, the instance has all writes that were made under
 	 * the previous replication id */
 	uint64_t offset_before;
 	uint64_t applied_offset; /* slave_repl_offset */
 	bool has_backlog;
-	char master_host[COPY_ADDRESS_SIZE];
+	char master_host[INSTANCE_ADDRESS_SIZE];
 	uint64_t master_port, tcp_port;
 	uint64_t key_count, expiring_count; /* keys, and keys with a TTL, in all databases */
 	uint64_t change_count;		    /* changes since its last snapshot */
@@ -82,7 +83,7 @@ struct replica_view {
 	struct replica_links links;
 	char modules[VIEW_MODULE_MAX][VIEW_MODULE_SIZE]; /* the names of the loaded modules */
 	uint32_t module_count;
-	struct copy_traits traits;
+	struct instance_traits traits;
 	bool is_loading, is_too_old, is_cluster;
 	bool has_aof, has_failed_aof_write, has_failed_snapshot;
 	struct save_count config_rewrites, acl_saves;
@@ -113,7 +114,7 @@ struct replica_view {
 
 	/* From ACL USERS and CLIENT LIST TYPE replica. */
 	/* the run_ids of the replicas that have an ACL user on this instance */
-	char users[VIEW_LIST_MAX][COPY_PROCESS_SIZE];
+	char users[VIEW_LIST_MAX][INSTANCE_PROCESS_SIZE];
 	uint32_t user_count;
 	bool has_rewritten_user;
 	/* How many of the evictions in `evicted_count` happened while the instance was a master.

@@ -38,7 +38,7 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	 * backup. Another primary may have been promoted since that backup, and the labels would
 	 * then hold that primary's run_id. So accept `copy` only if its label holds the run_id of
 	 * the recorded primary. */
-	if (c->record.is_doubted && strcmp(v->label.process, c->record.primary.process) != 0)
+	if (c->record.is_unverified && strcmp(v->label.process, c->record.primary.process) != 0)
 		return false;
 	/* Check that the keys are this server's. An unrelated Redis may have taken over the
 	 * address. */
@@ -48,7 +48,7 @@ static bool may_lead(const struct server_case *c, const struct copy *copy)
 	 * the primary has also restarted without its data, those writes may exist only in a
 	 * snapshot or AOF that the primary has not loaded. An operator could still restore that
 	 * file, so promote no replica. */
-	if ((c->record.alone || c->record.is_doubted) && !progress_is_known(c, primary))
+	if ((c->record.alone || c->record.is_unverified) && !progress_is_known(c, primary))
 		return false;
 	return c->settings.is_automatic && copy->is_listed && progress_is_known(c, copy) &&
 	       fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);

@@ -33,7 +33,7 @@ static void refresh_notes(struct server_case *c)
 		if (!is_new && (!copy->is_answering || copy_is(copy, copy->notes.process)))
 			continue;
 		copy->notes = (struct copy_notes){ 0 };
-		memcpy(copy->notes.process, copy_process_of(copy).process, COPY_PROCESS_SIZE);
+		memcpy(copy->notes.process, copy_process_of(copy).process, INSTANCE_PROCESS_SIZE);
 	}
 	if (c->record.alone) c->notes.protected_us = 0;
 	else if (c->notes.protected_us == 0) c->notes.protected_us = c->now_us;
@@ -58,7 +58,7 @@ static bool set_up(struct server_case *c, struct step *out)
 		return c->has_wish && step_refuse(out, "replication is not set up: %s", c->why);
 	c->why[0] = '\0';
 	if (s->mode == CASE_CANDIDATE && !s->may_set_up) return false;
-	if (first.is_doubted)
+	if (first.is_unverified)
 		return step_record(out, &first, "the labels name a primary that is unreachable");
 	return step_record(out, &first, "%s is the first primary", first.primary.address);
 }
@@ -80,14 +80,14 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 		next.term = next.primary_since = term;
 		next.cutoff = (struct data_position){ 0 };
 		next.intact_since = label->intact_since <= term ? label->intact_since : term;
-		next.is_doubted = c->record.is_doubted;
+		next.is_unverified = c->record.is_unverified;
 		return step_record(out, &next, "the tree is behind: %s is the primary of term %llu",
 				   copy->address, (unsigned long long)term);
 	}
 	if (term == c->record.term) return false;
 	struct primary_record next = c->record;
 	next.term = term;
-	next.is_doubted = true;
+	next.is_unverified = true;
 	return step_record(out, &next, "the tree is behind: an instance has a label of term %llu",
 			   (unsigned long long)term);
 }
@@ -97,7 +97,7 @@ static bool follow_labels(const struct server_case *c, struct step *out)
  * Cutting deletes no data. */
 static bool cut_deposed(const struct server_case *c, struct step *out)
 {
-	if (c->record.is_doubted || c->settings.mode != CASE_IN_FORCE) return false;
+	if (c->record.is_unverified || c->settings.mode != CASE_IN_FORCE) return false;
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		struct copy *copy = c->copies[i];
 		if (copy->is_listed && !copy->is_busy && copy != case_primary(c) &&
@@ -183,7 +183,7 @@ static const char *fault_of(const struct server_case *c, const struct copy *prim
 	if (refuses_office(c, primary)) return "refuses to take over";
 	if (is_stranded(c, primary)) return "cannot write to its disk";
 	if (is_cut_off(c)) return "is cut off from replicas and nannies";
-	return c->record.is_doubted && !ends_doubt(c, primary) ? "may have been replaced" : NULL;
+	return c->record.is_unverified && !ends_doubt(c, primary) ? "may have been replaced" : NULL;
 }
 
 static bool on_failure(struct server_case *c, const char *fault, struct step *out)
@@ -196,7 +196,7 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	 * applied yet. In that mode, a failure of the primary normally deletes the record (see the
 	 * next statement). But deleting an unverified record is useless: set_up() would just create
 	 * the same record again. */
-	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;
+	if (mode == CASE_CANDIDATE && c->record.is_unverified) return false;
 	/* In these modes, no proxy relies on the record, so delete it instead of promoting. */
 	if (mode == CASE_HANDED_OVER || mode == CASE_CANDIDATE ||
 	    (mode == CASE_PLAIN && primary && primary->is_listed))
@@ -244,9 +244,9 @@ static bool answer_wish(const struct server_case *c, struct step *out)
 static bool on_well(struct server_case *c, struct copy *primary, struct step *out)
 {
 	if (c->notes.well_us == 0) c->notes.well_us = c->now_us;
-	if (c->record.is_doubted) {
+	if (c->record.is_unverified) {
 		struct primary_record next = c->record;
-		next.is_doubted = false;
+		next.is_unverified = false;
 		next.alone = true;
 		next.cutoff = (struct data_position){ 0 };
 		return step_record(out, &next, "%s is still the primary", primary->address);

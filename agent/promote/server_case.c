@@ -145,9 +145,9 @@ uint64_t case_highest_term(const struct server_case *c)
 	return term;
 }
 
-struct copy_process copy_process_of(const struct copy *copy)
+struct instance_process copy_process_of(const struct copy *copy)
 {
-	struct copy_process p = { 0 };
+	struct instance_process p = { 0 };
 	snprintf(p.address, sizeof(p.address), "%s", copy->address);
 	snprintf(p.process, sizeof(p.process), "%.40s", copy->view.role.process);
 	return p;

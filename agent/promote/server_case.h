@@ -53,7 +53,7 @@ enum {
 /* What the rules remember about an instance. These notes are cleared when the run_id of the
  * instance or of the primary changes. */
 struct copy_notes {
-	char process[COPY_PROCESS_SIZE];
+	char process[INSTANCE_PROCESS_SIZE];
 	struct replica_progress progress;
 	/* A follower logs in to the primary with an ACL user of its own. `granted_us` is when that
 	 * user last got a new password on the primary. The field is reset to 0 once the password
@@ -101,7 +101,7 @@ struct copy_notes {
 
 struct copy {
 	/* Settings, from the rings and the spec. */
-	char address[COPY_ADDRESS_SIZE], host[COPY_ADDRESS_SIZE], rack[COPY_RACK_SIZE];
+	char address[INSTANCE_ADDRESS_SIZE], host[INSTANCE_ADDRESS_SIZE], rack[INSTANCE_RACK_SIZE];
 	uint16_t port;
 	/* the index of its rack in the option `primary_racks`, or RACK_NOT_PREFERRED */
 	uint32_t rack_rank;
@@ -139,7 +139,7 @@ enum case_mode {
 };
 
 struct case_settings {
-	char cluster[LABEL_NAME_MAX], pool[LABEL_NAME_MAX], server[COPY_SERVER_SIZE];
+	char cluster[LABEL_NAME_MAX], pool[LABEL_NAME_MAX], server[SERVER_NAME_SIZE];
 	char ring[LABEL_RING_CHARS + 1]; /* identifies the pool's ring in labels (label_ring()) */
 	const json_t *former;		 /* earlier ids (lineages) of the fleet; may be NULL */
 	enum case_mode mode;
@@ -174,7 +174,7 @@ enum switchover_phase {
 /* A planned promotion. Its target is the instance that is to become the primary. */
 struct planned_switchover {
 	enum switchover_phase phase;
-	struct copy_process target;
+	struct instance_process target;
 	uint64_t pause_sent_us, paused_us;
 	/* the target has all writes that the primary acknowledged before its pause */
 	bool is_drained;
@@ -205,8 +205,8 @@ struct counting_notes {
 /* What the rules remember about the primary. These notes are cleared when the record names another
  * primary. */
 struct case_notes {
-	char process[COPY_PROCESS_SIZE]; /* the primary's run_id */
-	char history[COPY_PROCESS_SIZE]; /* its replication id, when it was last seen */
+	char process[INSTANCE_PROCESS_SIZE]; /* the primary's run_id */
+	char history[INSTANCE_PROCESS_SIZE]; /* its replication id, when it was last seen */
 	/* when this coordinator first saw this primary in the record */
 	uint64_t recorded_us;
 	uint64_t well_us;   /* since when it has been healthy; 0 after a failure */
@@ -255,7 +255,7 @@ struct server_case {
 	bool is_wish_granted;
 	uint64_t moved_us; /* when `moves_keys` was last true; 0 if never */
 	/* The old primary after a promotion. Its clients are disconnected at `dismiss_us`. */
-	struct copy_process retired;
+	struct instance_process retired;
 	uint64_t dismiss_us; /* 0 once they are disconnected */
 
 	/* Results of the last call of rules_next(). */
@@ -302,8 +302,8 @@ struct step {
 	enum step_kind kind;
 	/* the instance that gets the order; NULL for a write to the tree */
 	struct copy *copy;
-	struct copy *follower;		 /* for STEP_GRANT and STEP_NUDGE */
-	char process[COPY_PROCESS_SIZE]; /* for STEP_REVOKE */
+	struct copy *follower;		     /* for STEP_GRANT and STEP_NUDGE */
+	char process[INSTANCE_PROCESS_SIZE]; /* for STEP_REVOKE */
 	/* for STEP_FOLLOW: also pause the instance, as STEP_HOLD does */
 	bool holds;
 	bool needs_full_sync;	       /* for STEP_FOLLOW: force a full sync */
@@ -356,7 +356,7 @@ bool case_evicts_own_keys(const struct server_case *c, const struct replica_view
 bool case_all_answer(const struct server_case *c);
 /* The highest term in the labels of the instances that answer. */
 uint64_t case_highest_term(const struct server_case *c);
-struct copy_process copy_process_of(const struct copy *copy);
+struct instance_process copy_process_of(const struct copy *copy);
 void case_hurry(struct server_case *c, uint32_t ms);
 
 /* How soon to poll again while a replica joins, leaves or catches up. */

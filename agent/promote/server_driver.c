@@ -19,7 +19,7 @@ struct member {
 	struct replica_link *link;
 	char password[2 * PASSWORD_BYTES + 1];
 	/* if the order in flight is about a follower: that follower's address */
-	char about[COPY_ADDRESS_SIZE];
+	char about[INSTANCE_ADDRESS_SIZE];
 	uint64_t needed_us; /* when it was last in a ring, a spec or the record */
 };
 
@@ -34,7 +34,7 @@ struct server_driver {
 	uint64_t asked_us;
 	struct io_timer ask, judge;
 	struct side_link *side; /* NULL until one is needed */
-	char side_process[COPY_PROCESS_SIZE];
+	char side_process[INSTANCE_PROCESS_SIZE];
 	uint64_t side_us; /* when the side link was last used */
 };
 
@@ -83,7 +83,7 @@ static void connect_member(struct server_driver *s, struct member *m)
 static struct copy *need_copy(struct server_driver *s, const struct endpoint *endpoint)
 {
 	struct scratch text = { 0 };
-	char address[COPY_ADDRESS_SIZE];
+	char address[INSTANCE_ADDRESS_SIZE];
 	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
 	snprintf(address, sizeof(address), "%.*s", (int)text.n, text.p);
 	scratch_fini(&text);
@@ -155,8 +155,8 @@ static uint32_t rack_rank(const struct pool_spec *pool, const char *rack)
 static void list_copies(struct server_driver *s, const struct server_driver_plan *plan,
 			const struct server_spec *server, bool is_listed)
 {
-	for (uint32_t i = 0; server && i < server_copy_count(server); i++) {
-		const struct replica_spec spec = server_copy_at(server, i);
+	for (uint32_t i = 0; server && i < server_instance_count(server); i++) {
+		const struct replica_spec spec = server_instance_at(server, i);
 		struct copy *copy = need_copy(s, &spec.endpoint);
 		if (!copy) continue;
 		if (is_listed) copy->is_listed = true;

@@ -34,7 +34,7 @@ struct primary_watch {
 
 static bool name_is_shared(const struct search_result *r)
 {
-	for (const struct found_copy *c = r->copies; c; c = c->next)
+	for (const struct found_instance *c = r->instances; c; c = c->next)
 		if (c != r->primary &&
 		    endpoint_equal(&c->spec.endpoint, &r->primary->spec.endpoint))
 			return true;

@@ -17,7 +17,7 @@ struct reached_server {
 	struct reach_round *round;
 	const struct pool_spec *pool;
 	const struct server_spec *spec;
-	struct asked_copy copies[COPIES_MAX];
+	struct asked_copy copies[INSTANCES_MAX];
 	uint32_t open_count;
 	bool is_named;
 };
@@ -35,7 +35,7 @@ struct reach_round {
 
 static void cancel_probes(struct reached_server *s)
 {
-	for (uint32_t i = 0; i < COPIES_MAX; i++) probe_cancel(&s->copies[i].probe);
+	for (uint32_t i = 0; i < INSTANCES_MAX; i++) probe_cancel(&s->copies[i].probe);
 }
 
 static void note_missed(json_t *missed, const struct reached_server *s)
@@ -63,11 +63,11 @@ static void on_probe(void *ctx, const struct probe_result *r)
 
 static void ask_server(struct reached_server *s)
 {
-	s->open_count = server_copy_count(s->spec);
+	s->open_count = server_instance_count(s->spec);
 	for (uint32_t i = 0; i < s->open_count; i++) {
 		const struct probe_target target = {
 			.kind = s->pool->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED,
-			.endpoint = server_copy_at(s->spec, i).endpoint,
+			.endpoint = server_instance_at(s->spec, i).endpoint,
 			.login = server_login_of(s->pool, s->spec),
 			.timeout_ms = s->pool->connect_timeout_ms > TIMEOUT_MS
 					  ? s->pool->connect_timeout_ms

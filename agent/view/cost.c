@@ -371,8 +371,8 @@ static const struct server_spec *by_name_find(const struct by_name *b, const cha
 static json_t *copies_json(const struct server_spec *s, uint32_t first)
 {
 	struct scratch text = { 0 };
-	for (uint32_t i = first; i < server_copy_count(s); i++) {
-		const struct replica_spec copy = server_copy_at(s, i);
+	for (uint32_t i = first; i < server_instance_count(s); i++) {
+		const struct replica_spec copy = server_instance_at(s, i);
 		if (i > first) scratch_printf(&text, ", ");
 		replica_spec_print(&copy, &text);
 	}
@@ -391,7 +391,7 @@ static json_t *server_json(const struct server_spec *s)
 static void compare_copies(const struct server_spec *from, const struct server_spec *to,
 			   json_t *out)
 {
-	if (server_copies_equal(from, to)) return;
+	if (server_instances_equal(from, to)) return;
 	if (json_object_get(out, "copies") == NULL)
 		json_object_set_new(out, "copies", json_array());
 	json_array_append_new(json_object_get(out, "copies"),

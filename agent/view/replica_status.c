@@ -15,7 +15,7 @@ json_t *replica_address_json(const struct endpoint *endpoint)
 
 static json_t *copy_json(const struct server_spec *s, uint32_t index, const char *role)
 {
-	const struct replica_spec copy = server_copy_at(s, index);
+	const struct replica_spec copy = server_instance_at(s, index);
 	return json_pack("{s:o, s:s?, s:s, s:n, s:n}", "address",
 			 replica_address_json(&copy.endpoint), "rack", copy.rack, "role", role,
 			 "lag_bytes", "problem");
@@ -39,7 +39,7 @@ json_t *replica_status_of_plain_server(const struct server_spec *s)
 static json_t *not_reported(const struct server_spec *s)
 {
 	json_t *copies = json_array();
-	for (uint32_t i = 0; i < server_copy_count(s); i++)
+	for (uint32_t i = 0; i < server_instance_count(s); i++)
 		json_array_append_new(copies, copy_json(s, i, "away"));
 	return unprotected(json_null(), "the coordinator has not set up its replication yet",
 			   copies);

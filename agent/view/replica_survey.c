@@ -20,7 +20,7 @@ enum {
 /* --- the replicas as their primary sees them ----------------------------------------------- */
 
 struct linked_replica {
-	char address[COPY_ADDRESS_SIZE];
+	char address[INSTANCE_ADDRESS_SIZE];
 	uint64_t offset;
 	bool is_in_step;
 	bool is_listed; /* the spec has this address */
@@ -61,11 +61,11 @@ static struct linked_replica *linked_find(struct linked_replicas *all, const str
 
 /* --- one server ---------------------------------------------------------------------------- */
 
-static void address_text(const struct endpoint *endpoint, char out[COPY_ADDRESS_SIZE])
+static void address_text(const struct endpoint *endpoint, char out[INSTANCE_ADDRESS_SIZE])
 {
 	struct scratch text = { 0 };
 	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
-	snprintf(out, COPY_ADDRESS_SIZE, "%.*s", (int)text.n, text.p);
+	snprintf(out, INSTANCE_ADDRESS_SIZE, "%.*s", (int)text.n, text.p);
 	scratch_fini(&text);
 }
 
@@ -73,8 +73,8 @@ static void address_text(const struct endpoint *endpoint, char out[COPY_ADDRESS_
 static struct replica_report *add_copy(struct replica_set_report *r,
 				       const struct replica_spec *spec)
 {
-	if (r->copy_count == COPIES_MAX) return NULL;
-	struct replica_report *c = &r->copies[r->copy_count++];
+	if (r->instance_count == INSTANCES_MAX) return NULL;
+	struct replica_report *c = &r->instances[r->instance_count++];
 	*c = (struct replica_report){ .role = REPLICA_ROLE_AWAY, .lag_bytes = -1 };
 	if (spec == NULL) return c;
 	address_text(&spec->endpoint, c->address);
@@ -82,7 +82,7 @@ static struct replica_report *add_copy(struct replica_set_report *r,
 	return c;
 }
 
-static void add_found(struct replica_set_report *r, const struct found_copy *found,
+static void add_found(struct replica_set_report *r, const struct found_instance *found,
 		      struct linked_replicas *linked)
 {
 	struct replica_report *c = add_copy(r, &found->spec);
@@ -114,9 +114,9 @@ static void add_found(struct replica_set_report *r, const struct found_copy *fou
 static void add_unresolved(struct replica_set_report *r, const struct server_spec *s,
 			   const struct search_result *result)
 {
-	for (uint32_t i = 0; i < server_copy_count(s); i++) {
-		const struct replica_spec spec = server_copy_at(s, i);
-		const struct found_copy *found = result->copies;
+	for (uint32_t i = 0; i < server_instance_count(s); i++) {
+		const struct replica_spec spec = server_instance_at(s, i);
+		const struct found_instance *found = result->instances;
 		while (found != NULL && !endpoint_equal(&found->spec.endpoint, &spec.endpoint))
 			found = found->next;
 		struct replica_report *c = found == NULL ? add_copy(r, &spec) : NULL;
@@ -131,9 +131,9 @@ static void add_unlisted(struct replica_set_report *r, const struct linked_repli
 			 uint64_t offset)
 {
 	uint32_t following = 0;
-	for (uint32_t i = 0; i < r->copy_count; i++)
-		following += r->copies[i].role == REPLICA_ROLE_REPLICA ||
-			     r->copies[i].role == REPLICA_ROLE_SYNCING;
+	for (uint32_t i = 0; i < r->instance_count; i++)
+		following += r->instances[i].role == REPLICA_ROLE_REPLICA ||
+			     r->instances[i].role == REPLICA_ROLE_SYNCING;
 	for (uint32_t i = 0; i < linked->count && following < linked->count; i++) {
 		const struct linked_replica *link = &linked->items[i];
 		struct replica_report *c = link->is_listed ? NULL : add_copy(r, NULL);
@@ -148,9 +148,9 @@ static void add_unlisted(struct replica_set_report *r, const struct linked_repli
 
 static void judge(struct replica_set_report *r, const struct search_result *result)
 {
-	for (uint32_t i = 0; i < r->copy_count; i++)
+	for (uint32_t i = 0; i < r->instance_count; i++)
 		r->is_protected |= r->primary[0] != '\0' && !result->is_guess &&
-				   r->copies[i].role == REPLICA_ROLE_REPLICA;
+				   r->instances[i].role == REPLICA_ROLE_REPLICA;
 	if (r->primary[0] == '\0')
 		snprintf(r->why, sizeof(r->why), "as seen from this host, %s",
 			 result->why[0] != '\0' ? result->why : "the primary does not answer");
@@ -169,7 +169,7 @@ static json_t *report_of_server(const struct server_spec *s, const struct search
 	struct linked_replicas linked = { 0 };
 	r->term = result->term;
 	if (primary != NULL && primary->info != NULL) linked_read(primary->info, &linked);
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next)
 		add_found(r, c, &linked);
 	add_unresolved(r, s, result);
 	if (primary != NULL) add_unlisted(r, &linked, primary->role.offset);
@@ -212,7 +212,8 @@ static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		if (servers[i].search == NULL) continue;
-		const struct found_copy *found = primary_search_result(servers[i].search)->primary;
+		const struct found_instance *found =
+		    primary_search_result(servers[i].search)->primary;
 		if (found == NULL || !found->probe.is_answering) continue;
 		looks[count].server = &pool->servers[i];
 		looks[count].endpoint = found->spec.endpoint;

@@ -48,7 +48,7 @@ struct node_link {
 	char id[NODE_ID_CHARS + 1]; /* the node's id; "" for a seed */
 	struct endpoint endpoint;
 	struct server_conn *conn;
-	bool is_asked, is_asked_role, is_doubted;
+	bool is_asked, is_asked_role, needs_recheck;
 	/* This is a seed whose answer was rejected. We reconnect, because the seed's DNS name may
 	 * have several addresses, and the next one may give a usable answer. */
 	bool is_unfit;
@@ -87,7 +87,7 @@ struct cluster_watch {
 
 	struct node_link *links;
 	enum node_naming naming;
-	bool needs_seeds, has_news, is_doubted;
+	bool needs_seeds, has_news, needs_recheck;
 	uint64_t turn;
 	uint64_t answered_us, asked_us, round_us, told_us;
 	uint64_t mapped_state; /* cluster_signs.state of the node that reported the map */
@@ -263,7 +263,7 @@ static void link_depose(struct node_link *l, const char *successor)
  *   replica.
  * - If the new owner was a primary already, the old owner may still be a primary too. So wait until
  *   the old owner reports its own role. */
-static void note_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
+static void record_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
 {
 	const struct cluster_node *reporter = &told->nodes[told->reporter];
 	struct node_link *own = link_of(w, reporter->id);
@@ -276,7 +276,7 @@ static void note_old_primaries(struct cluster_watch *w, const struct cluster_map
 		const char *heir_id = told->nodes[told->owners[was->last_slot]].id;
 		const struct cluster_node *heir = cluster_map_node(w->facts.map, heir_id);
 		if (heir == NULL || !heir->is_primary) link_depose(l, heir_id);
-		l->is_doubted = w->is_doubted = true;
+		l->needs_recheck = w->needs_recheck = true;
 	}
 	if (own != NULL && !reporter->is_primary) link_depose(own, reporter->primary_id);
 	else if (own != NULL && reporter->slot_count == 0) own->deposed_us = 0;
@@ -287,7 +287,7 @@ static void note_old_primaries(struct cluster_watch *w, const struct cluster_map
  * report the same keys and notifications. */
 static void demote_old_primaries(struct cluster_watch *w, struct cluster_map *told)
 {
-	note_old_primaries(w, told);
+	record_old_primaries(w, told);
 	for (uint32_t i = 0; i < told->node_count; i++) {
 		struct cluster_node *node = &told->nodes[i];
 		const struct node_link *l = link_of(w, node->id);
@@ -341,7 +341,7 @@ static void keep_tellers_address(const struct node_link *l, struct cluster_map *
 /* CLUSTER ADDSLOTS does not raise the epoch, so a node with the current epoch may not know a slot's
  * owner yet. If `told` lists a slot as unassigned, keep the owner that we know. That owner must
  * still be a working primary, and must not be the reporting node itself. */
-static void keep_unheard_owners(const struct cluster_map *known, struct cluster_map *told)
+static void keep_unreported_owners(const struct cluster_map *known, struct cluster_map *told)
 {
 	for (uint32_t slot = 0; known != NULL && slot < SLOT_COUNT; slot++) {
 		if (told->owners[slot] != NO_NODE || known->owners[slot] == NO_NODE) continue;
@@ -367,7 +367,7 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 	l->moves = told->moves;
 	l->move_count = told->move_count;
 	told->moves = NULL;
-	keep_unheard_owners(w->facts.map, told);
+	keep_unreported_owners(w->facts.map, told);
 	demote_old_primaries(w, told);
 	cluster_map_free(&w->facts.map);
 	w->facts.map = told;
@@ -446,15 +446,15 @@ static void on_signs(void *ctx, const struct server_answer *a)
 
 /* Compare a replica's offset with its primary's. Only the offsets prove that the replica keeps up,
  * because a replication link can be connected but stalled. */
-static void link_note_progress(struct node_link *l)
+static void link_record_progress(struct node_link *l)
 {
 	const struct cluster_node *node = node_of(l);
 	const struct node_link *primary = node != NULL ? link_of(l->watch, node->primary_id) : NULL;
 	if (!l->role.is_replica || l->role.is_syncing) l->progress = (struct replica_progress){ 0 };
 	else if (primary != NULL && primary->role.is_master &&
 		 strcmp(primary->role.history, l->role.history) == 0)
-		replica_progress_note(&l->progress, l->role.offset, primary->role.offset,
-				      primary->role_us);
+		replica_progress_record(&l->progress, l->role.offset, primary->role.offset,
+					primary->role_us);
 }
 
 static void on_role(void *ctx, const struct server_answer *a)
@@ -470,11 +470,11 @@ static void on_role(void *ctx, const struct server_answer *a)
 		l->zone[0] = '\0';
 	l->role = role;
 	l->role_us = l->role_asked_us;
-	link_note_progress(l);
+	link_record_progress(l);
 	for (struct node_link *other = l->watch->links; role.is_master && other != NULL;
 	     other = other->next)
 		if (other != l && strcmp(other->role.history, role.history) == 0)
-			link_note_progress(other);
+			link_record_progress(other);
 	l->has_failed = false;
 	l->watch->has_news = true;
 	watch_wake(l->watch);
@@ -500,7 +500,7 @@ static void link_begin_question(struct node_link *l)
 static void link_ask(struct node_link *l)
 {
 	link_begin_question(l);
-	l->is_doubted = false;
+	l->needs_recheck = false;
 	server_conn_command(l->conn, on_cluster_info, l, "CLUSTER", "INFO");
 	server_conn_command(l->conn, on_nodes, l, "CLUSTER", "NODES");
 }
@@ -524,12 +524,13 @@ static void link_ask_role(struct node_link *l)
 
 /* Returns the idle primary that was asked least recently. If no primary is idle, returns the idle
  * replica that was asked least recently. */
-static struct node_link *watch_next_to_ask(const struct cluster_watch *w, bool only_doubted)
+static struct node_link *watch_next_to_ask(const struct cluster_watch *w, bool only_rechecks)
 {
 	struct node_link *best[2] = { NULL, NULL };
 	for (struct node_link *l = w->links; l != NULL; l = l->next) {
 		const struct cluster_node *node = node_of(l);
-		if (node == NULL || !link_is_free(l) || (only_doubted && !l->is_doubted)) continue;
+		if (node == NULL || !link_is_free(l) || (only_rechecks && !l->needs_recheck))
+			continue;
 		struct node_link **of_role = &best[node->is_primary];
 		if (*of_role == NULL || l->turn < (*of_role)->turn) *of_role = l;
 	}
@@ -566,7 +567,7 @@ static void watch_ask_in_hurry(const struct cluster_watch *w)
 	struct node_link *l = watch_next_to_ask(w, true);
 	if (l != NULL) link_ask(l);
 	l = watch_next_to_ask(w, false);
-	if (l != NULL && w->is_doubted) link_ask(l);
+	if (l != NULL && w->needs_recheck) link_ask(l);
 	else if (l != NULL) link_check(l);
 	for (l = w->links; l != NULL && w->facts.map == NULL; l = l->next)
 		if (link_is_free(l)) link_ask(l);
@@ -700,11 +701,11 @@ static void on_step(int fd, short what, void *owner)
 	watch_follow_map(w);
 	watch_leave_unfit_seeds(w);
 	watch_sum_up(w);
-	const bool hurries = watch_expects_failover(w, now_us) || w->is_doubted;
+	const bool hurries = watch_expects_failover(w, now_us) || w->needs_recheck;
 	if (hurries && now_us >= w->asked_us + HURRY_US) {
 		w->asked_us = now_us;
 		watch_ask_in_hurry(w);
-		w->is_doubted = false;
+		w->needs_recheck = false;
 	}
 	if (now_us >= w->round_us) {
 		w->round_us = now_us + ROUND_US;
@@ -811,8 +812,8 @@ bool cluster_watch_has_seed_node(const struct cluster_watch *w)
 void cluster_watch_recheck(struct cluster_watch *w, const char *node_id)
 {
 	struct node_link *l = link_of(w, node_id);
-	if (l != NULL) l->is_doubted = true;
-	w->is_doubted = true;
+	if (l != NULL) l->needs_recheck = true;
+	w->needs_recheck = true;
 	watch_wake(w);
 }
 

@@ -29,8 +29,8 @@ struct search_source {
 	struct address_list listed;
 };
 
-struct tracked_copy {
-	struct found_copy found; /* must be first */
+struct tracked_instance {
+	struct found_instance found; /* must be first */
 	bool is_listed;
 	struct replica_progress progress;
 	/* A hash of the instance's run_id and replication id. When the hash changes, `progress` is
@@ -42,7 +42,7 @@ struct primary_search {
 	struct search_options options;
 	struct resolver *own_resolver;
 	struct search_result result;
-	struct found_copy *copies, *primary;
+	struct found_instance *instances, *primary;
 	bool is_isolated; /* `primary` may have been replaced, so result.primary is NULL */
 	bool is_cut_off;  /* set with `tree_term` by primary_search_suspect() */
 	uint64_t tree_term;
@@ -55,7 +55,7 @@ struct primary_search {
 	 * reconnect. */
 	uint64_t login_hash, sentinel_hash;
 
-	struct search_source sources[COPIES_MAX];
+	struct search_source sources[INSTANCES_MAX];
 	uint32_t source_count;
 	struct search_source named; /* the master that the Sentinels name */
 	struct sentinel_probe *sentinels;
@@ -72,9 +72,9 @@ struct primary_search {
 	struct io_timer tick, judge;
 };
 
-static struct tracked_copy *copy_of(struct found_copy *found)
+static struct tracked_instance *tracked_of(struct found_instance *found)
 {
-	return (struct tracked_copy *)found;
+	return (struct tracked_instance *)found;
 }
 
 const char *found_role_name(enum found_role role)
@@ -126,7 +126,7 @@ static void source_fini(const struct primary_search *s, struct search_source *so
 	source->name = 0;
 }
 
-static void copy_connect(struct primary_search *s, struct found_copy *c)
+static void instance_connect(struct primary_search *s, struct found_instance *c)
 {
 	const struct address_list one = { .count = 1, .items = { c->addr } };
 	const struct server_peer peer = { .addresses = &one,
@@ -138,7 +138,7 @@ static void copy_connect(struct primary_search *s, struct found_copy *c)
 	replica_probe_open(&c->probe, s->options.loop, &peer, is_coordinated(s), on_news, s);
 }
 
-static void copy_free(struct found_copy *c)
+static void instance_free(struct found_instance *c)
 {
 	replica_probe_fini(&c->probe);
 	replica_spec_fini(&c->spec);
@@ -150,18 +150,18 @@ static void copy_free(struct found_copy *c)
 static void list_address(struct primary_search *s, const struct search_source *source,
 			 const struct net_addr *addr)
 {
-	struct found_copy **link = &s->copies;
+	struct found_instance **link = &s->instances;
 	while (*link != NULL && !net_addr_equal(&(*link)->addr, addr)) link = &(*link)->next;
-	if (*link == NULL) *link = xcalloc(1, sizeof(struct tracked_copy));
-	struct found_copy *c = *link;
-	if (copy_of(c)->is_listed) return;
+	if (*link == NULL) *link = xcalloc(1, sizeof(struct tracked_instance));
+	struct found_instance *c = *link;
+	if (tracked_of(c)->is_listed) return;
 	const bool is_new =
 	    c->addr.len == 0 || !endpoint_equal(&c->spec.endpoint, &source->spec.endpoint);
-	copy_of(c)->is_listed = true;
+	tracked_of(c)->is_listed = true;
 	c->addr = *addr;
 	replica_spec_fini(&c->spec);
 	c->spec = spec_copy(&source->spec);
-	if (is_new) copy_connect(s, c);
+	if (is_new) instance_connect(s, c);
 }
 
 /* Returns the source's previous addresses to which we are still connected. If DNS loses all
@@ -170,7 +170,7 @@ static struct address_list connected_addresses(const struct primary_search *s,
 					       const struct search_source *source)
 {
 	struct address_list connected = { 0 };
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next)
 		if (address_list_has(&source->listed, &c->addr) && server_conn_up(c->probe.conn))
 			address_list_add(&connected, &c->addr);
 	return connected;
@@ -190,25 +190,25 @@ static bool list_source(struct primary_search *s, struct search_source *source)
 }
 
 /* Keep one instance for each address of the sources. False: some name is still being looked up. */
-static bool list_copies(struct primary_search *s)
+static bool list_instances(struct primary_search *s)
 {
 	bool is_complete = true;
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
-		copy_of(c)->is_listed = false;
+	for (struct found_instance *c = s->instances; c != NULL; c = c->next)
+		tracked_of(c)->is_listed = false;
 	for (uint32_t i = 0; i < s->source_count; i++)
 		is_complete &= list_source(s, &s->sources[i]);
 	is_complete &= list_source(s, &s->named);
-	for (struct found_copy **link = &s->copies; *link != NULL;) {
-		struct found_copy *c = *link;
-		if (copy_of(c)->is_listed) {
+	for (struct found_instance **link = &s->instances; *link != NULL;) {
+		struct found_instance *c = *link;
+		if (tracked_of(c)->is_listed) {
 			link = &c->next;
 			continue;
 		}
 		*link = c->next;
 		if (s->primary == c) s->primary = NULL;
-		copy_free(c);
+		instance_free(c);
 	}
-	s->result.copies = s->copies;
+	s->result.instances = s->instances;
 	s->result.primary = s->is_isolated ? NULL : s->primary;
 	return is_complete;
 }
@@ -217,19 +217,19 @@ static bool list_copies(struct primary_search *s)
 
 #define NO_PRIMARY(s, ...) snprintf((s)->result.why, sizeof((s)->result.why), __VA_ARGS__)
 
-static bool is_master(const struct found_copy *c)
+static bool is_master(const struct found_instance *c)
 {
 	return c->probe.is_answering && c->probe.facts.role.is_master;
 }
 
-static bool is_same_process(const struct found_copy *a, const struct found_copy *b)
+static bool is_same_process(const struct found_instance *a, const struct found_instance *b)
 {
 	const char *process = a->probe.facts.role.process;
 	return a == b || (process[0] != '\0' && strcmp(process, b->probe.facts.role.process) == 0);
 }
 
 /* The present primary if it has stopped answering; otherwise NULL. */
-static struct found_copy *silent_primary(const struct primary_search *s)
+static struct found_instance *silent_primary(const struct primary_search *s)
 {
 	return s->primary != NULL && !s->primary->probe.is_answering ? s->primary : NULL;
 }
@@ -237,15 +237,15 @@ static struct found_copy *silent_primary(const struct primary_search *s)
 /* Say why there is no primary, and name the first address that does not answer. */
 static void explain(struct primary_search *s, const char *what)
 {
-	const struct found_copy *c = s->copies;
+	const struct found_instance *c = s->instances;
 	char address[NET_NAME_MAX];
 	while (c != NULL && c->probe.why[0] == '\0') c = c->next;
 	if (c != NULL) net_addr_name(&c->addr, address);
 	if (c != NULL) NO_PRIMARY(s, "%.80s (%.60s: %s)", what, address, c->probe.why);
-	else NO_PRIMARY(s, "%s", s->copies != NULL ? what : "its names have no address");
+	else NO_PRIMARY(s, "%s", s->instances != NULL ? what : "its names have no address");
 }
 
-static uint64_t term_of(const struct primary_search *s, const struct found_copy *c)
+static uint64_t term_of(const struct primary_search *s, const struct found_instance *c)
 {
 	const struct label *l = &c->probe.facts.label;
 	const bool is_our_cluster =
@@ -255,14 +255,14 @@ static uint64_t term_of(const struct primary_search *s, const struct found_copy 
 	return is_ours ? l->term : 0;
 }
 
-static struct found_copy *choose_by_label(struct primary_search *s)
+static struct found_instance *choose_by_label(struct primary_search *s)
 {
-	struct found_copy *chosen = NULL;
+	struct found_instance *chosen = NULL;
 	/* Find the highest term. Include the replicas: they get the label by replication, so a term
 	 * in a replica's label proves that a primary of that term has existed. */
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next)
 		if (term_of(s, c) > s->result.term) s->result.term = term_of(s, c);
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next) {
+	for (struct found_instance *c = s->instances; c != NULL; c = c->next) {
 		const struct replica_facts *facts = &c->probe.facts;
 		if (!is_master(c) || term_of(s, c) == 0 || term_of(s, c) < s->result.term ||
 		    !redis_role_is_labelled_primary(&facts->role, &facts->label))
@@ -276,10 +276,10 @@ static struct found_copy *choose_by_label(struct primary_search *s)
 	return NULL;
 }
 
-static struct found_copy *choose_only_master(struct primary_search *s)
+static struct found_instance *choose_only_master(struct primary_search *s)
 {
-	struct found_copy *first = NULL, *second = NULL;
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next) {
+	struct found_instance *first = NULL, *second = NULL;
+	for (struct found_instance *c = s->instances; c != NULL; c = c->next) {
 		if (!is_master(c)) continue;
 		if (net_addr_equal(&c->addr, &s->last_primary)) return c;
 		if (first == NULL) first = c;
@@ -307,7 +307,7 @@ static void follow_choice(struct primary_search *s)
 	primary_search_recheck(s);
 }
 
-static bool is_named(const struct primary_search *s, const struct found_copy *c)
+static bool is_named(const struct primary_search *s, const struct found_instance *c)
 {
 	return s->named.name != 0 && address_list_has(&s->named.listed, &c->addr);
 }
@@ -315,7 +315,7 @@ static bool is_named(const struct primary_search *s, const struct found_copy *c)
 static enum master_state named_master_state(const struct primary_search *s)
 {
 	enum master_state state = MASTER_SILENT;
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next) {
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next) {
 		if (!is_named(s, c) || !c->probe.is_answering) continue;
 		if (is_master(c)) return MASTER_WORKS;
 		state = MASTER_IS_REPLICA;
@@ -336,13 +336,13 @@ static void hear_sentinels(struct primary_search *s)
 	follow_choice(s);
 }
 
-static struct found_copy *choose_by_sentinels(struct primary_search *s)
+static struct found_instance *choose_by_sentinels(struct primary_search *s)
 {
-	struct found_copy *chosen =
+	struct found_instance *chosen =
 	    s->options.may_guess && s->named.name == 0 ? choose_only_master(s) : NULL;
 	s->result.is_guess = chosen != NULL;
 	if (chosen != NULL) return chosen;
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
+	for (struct found_instance *c = s->instances; c != NULL; c = c->next)
 		if (is_master(c) && is_named(s, c) && (chosen == NULL || c == s->primary))
 			chosen = c;
 	if (chosen != NULL) return chosen;
@@ -355,7 +355,7 @@ static struct found_copy *choose_by_sentinels(struct primary_search *s)
 	return NULL;
 }
 
-static struct found_copy *choose(struct primary_search *s)
+static struct found_instance *choose(struct primary_search *s)
 {
 	if (is_coordinated(s)) return choose_by_label(s);
 	return s->promoted_by == PROMOTED_BY_SENTINEL ? choose_by_sentinels(s)
@@ -369,7 +369,7 @@ static struct found_copy *choose(struct primary_search *s)
 static bool may_be_isolated(const struct primary_search *s)
 {
 	if (s->primary == NULL || !(s->is_cut_off || s->tree_term > s->result.term)) return false;
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next)
 		if (!is_same_process(c, s->primary) && replica_probe_is_alive(&c->probe))
 			return false;
 	return s->primary->probe.facts.role.demands_replica;
@@ -393,17 +393,17 @@ static uint64_t hash_text(uint64_t seed, const char *text)
 	return text != NULL ? XXH3_64bits_withSeed(text, strlen(text) + 1, seed) : seed + 1;
 }
 
-static void measure_lag(struct tracked_copy *c, const struct replica_probe *primary)
+static void measure_lag(struct tracked_instance *c, const struct replica_probe *primary)
 {
 	const uint64_t has = c->found.probe.facts.role.offset, all = primary->facts.role.offset;
 	c->found.lag_bytes = all > has ? all - has : 0;
-	replica_progress_note(&c->progress, has, all, primary->facts_us);
+	replica_progress_record(&c->progress, has, all, primary->facts_us);
 }
 
 /* Decide by a replica's offset whether it is in sync, and ignore its master_link_status. When a
  * primary dies, the replica may report its link as down before we notice the death. If we relied on
  * the link's status, clients could not read from the replica just when they need it most. */
-static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
+static enum found_role role_of(const struct primary_search *s, struct tracked_instance *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;
 	if (&c->found == s->primary) return FOUND_PRIMARY;
@@ -427,7 +427,7 @@ static enum found_role role_of(const struct primary_search *s, struct tracked_co
 
 static bool all_are_tried(const struct primary_search *s)
 {
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next)
 		if (!c->probe.is_tried) return false;
 	for (uint32_t i = 0; i < s->sentinel_count; i++)
 		if (!s->sentinels[i].is_tried) return false;
@@ -439,7 +439,7 @@ static bool all_are_tried(const struct primary_search *s)
 static bool is_lost(struct primary_search *s)
 {
 	bool has_hope = s->source_count == 1 || s->alive_us == 0;
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next)
 		has_hope |= !c->probe.is_tried || replica_probe_is_alive(&c->probe);
 	if (has_hope) s->alive_us = clock_now_us();
 	return clock_now_us() - s->alive_us >= SEARCH_LOST_MS * 1000ULL;
@@ -448,7 +448,7 @@ static bool is_lost(struct primary_search *s)
 static uint64_t result_hash(const struct primary_search *s)
 {
 	uint64_t hash = 4 * s->result.term + 1 + s->result.is_lost + 2ULL * s->is_isolated;
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next) {
+	for (const struct found_instance *c = s->instances; c != NULL; c = c->next) {
 		hash = XXH3_64bits_withSeed(&c->addr.ss, c->addr.len, hash + c->role);
 		hash = hash_text(hash_text(hash, c->probe.facts.role.process), c->spec.rack);
 	}
@@ -460,7 +460,7 @@ static void on_judge(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct primary_search *s = owner;
 	hear_sentinels(s);
-	const bool is_listed = list_copies(s);
+	const bool is_listed = list_instances(s);
 	/* Before the first choice, wait until all addresses have been tried. The first one to
 	 * answer may be an old primary that does not know yet that it was replaced. */
 	s->result.is_settled |= (is_listed && all_are_tried(s)) ||
@@ -478,8 +478,8 @@ static void on_judge(int fd, short what, void *owner)
 	if (s->is_isolated)
 		NO_PRIMARY(s, "this host and the last known primary are cut off, so a replica may "
 			      "have been promoted");
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
-		c->role = role_of(s, copy_of(c));
+	for (struct found_instance *c = s->instances; c != NULL; c = c->next)
+		c->role = role_of(s, tracked_of(c));
 	const uint64_t told = s->told;
 	s->told = result_hash(s);
 	s->options.on_change(s->options.ctx, s->told != told);
@@ -499,7 +499,8 @@ static void on_tick(int fd, short what, void *owner)
 		if (source->name != 0)
 			resolver_refresh(s->options.resolver, source->name, since_us);
 	}
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next) replica_probe_ask(&c->probe);
+	for (struct found_instance *c = s->instances; c != NULL; c = c->next)
+		replica_probe_ask(&c->probe);
 	for (uint32_t i = 0; i < s->sentinel_count; i++) sentinel_probe_ask(&s->sentinels[i]);
 	io_timer_set(&s->tick, (hurries ? SEARCH_HURRY_MS : s->options.interval_ms) * 1000ULL);
 	/* Choose the primary again even if no answer arrives, because DNS names may have new
@@ -532,15 +533,15 @@ const struct search_result *primary_search_result(const struct primary_search *s
  * lose the primary. */
 static void update_sources(struct primary_search *s, const struct server_spec *server)
 {
-	struct search_source fresh[COPIES_MAX] = { 0 };
+	struct search_source fresh[INSTANCES_MAX] = { 0 };
 	for (uint32_t i = 0; i < s->source_count; i++) {
-		const int at = server_copy_index(server, &s->sources[i].spec.endpoint);
+		const int at = server_instance_index(server, &s->sources[i].spec.endpoint);
 		if (at >= 0 && fresh[at].name == 0) fresh[at] = s->sources[i];
 		else source_fini(s, &s->sources[i]);
 	}
-	s->source_count = server_copy_count(server);
+	s->source_count = server_instance_count(server);
 	for (uint32_t i = 0; i < s->source_count; i++) {
-		const struct replica_spec spec = server_copy_at(server, i);
+		const struct replica_spec spec = server_instance_at(server, i);
 		s->sources[i] = fresh[i].name != 0 ? fresh[i] : source_new(s, &spec);
 		free(s->sources[i].spec.rack);
 		s->sources[i].spec.rack = xstrdup(spec.rack);
@@ -614,11 +615,12 @@ void primary_search_update(struct primary_search *s, const struct pool_spec *poo
 	if (hash != s->login_hash) {
 		s->login_hash = hash;
 		server_login_copy(&s->login, &login);
-		for (struct found_copy *c = s->copies; c != NULL; c = c->next) copy_connect(s, c);
+		for (struct found_instance *c = s->instances; c != NULL; c = c->next)
+			instance_connect(s, c);
 	}
 	update_sources(s, server);
 	update_sentinels(s, pool);
-	list_copies(s);
+	list_instances(s);
 	on_news(s, false);
 }
 
@@ -706,7 +708,7 @@ void primary_search_free(struct primary_search **search)
 	io_timer_stop(&s->judge);
 	while (s->source_count > 0) source_fini(s, &s->sources[--s->source_count]);
 	source_fini(s, &s->named);
-	list_copies(s); /* without sources it frees all instances */
+	list_instances(s); /* without sources it frees all instances */
 	close_sentinels(s);
 	sentinel_choice_fini(&s->choice);
 	resolver_free(&s->own_resolver);

@@ -47,13 +47,13 @@ enum found_role {
 };
 
 /* One address of an instance. A DNS name may have several. */
-struct found_copy {
+struct found_instance {
 	struct replica_spec spec; /* as configured, or as a Sentinel names it */
 	struct net_addr addr;
 	enum found_role role;
 	uint64_t lag_bytes;	    /* FOUND_SYNCING and FOUND_REPLICA */
 	struct replica_probe probe; /* has the instance's run_id, and whether it answers */
-	struct found_copy *next;
+	struct found_instance *next;
 };
 
 struct search_result {
@@ -61,10 +61,10 @@ struct search_result {
 	bool is_settled;
 	/* The pool lists replicas, and no instance has answered for SEARCH_LOST_MS. */
 	bool is_lost;
-	bool is_guess;			  /* see search_options.may_guess */
-	const struct found_copy *primary; /* NULL: there is none */
-	const struct found_copy *copies;  /* a list that includes the primary */
-	uint64_t term;			  /* the highest seen; 0 with `promoted_by: other` */
+	bool is_guess;				/* see search_options.may_guess */
+	const struct found_instance *primary;	/* NULL: there is none */
+	const struct found_instance *instances; /* a list that includes the primary */
+	uint64_t term;				/* the highest seen; 0 with `promoted_by: other` */
 	char why[2 * PROBE_WHY_MAX];
 };
 

@@ -14,7 +14,7 @@ static bool is_busy(struct slice reply)
 	return slice_begins(reply, SLICE("-BUSY ")) || slice_begins(reply, SLICE("-LOADING "));
 }
 
-static void note_refusal(struct replica_probe *probe, const char *command, struct slice reply)
+static void record_refusal(struct replica_probe *probe, const char *command, struct slice reply)
 {
 	const struct slice text = slice_trim_newline(reply);
 	snprintf(probe->why, sizeof(probe->why), "%s: %.*s", command,
@@ -27,7 +27,7 @@ static void on_process(void *ctx, const struct server_answer *a)
 {
 	struct replica_probe *probe = ctx;
 	if (a->why != NULL) return;
-	if (resp_is_error(a->bytes)) note_refusal(probe, "INFO", a->bytes);
+	if (resp_is_error(a->bytes)) record_refusal(probe, "INFO", a->bytes);
 	else redis_role_read(&probe->coming.role, resp_text(a->bytes));
 }
 
@@ -35,7 +35,7 @@ static void on_label(void *ctx, const struct server_answer *a)
 {
 	struct replica_probe *probe = ctx;
 	if (a->why != NULL) return;
-	if (resp_is_error(a->bytes)) note_refusal(probe, "GET " REDIS_LABEL_KEY, a->bytes);
+	if (resp_is_error(a->bytes)) record_refusal(probe, "GET " REDIS_LABEL_KEY, a->bytes);
 	const struct slice text = resp_text(a->bytes);
 	probe->is_label_missing = resp_is_nil(a->bytes);
 	if (text.n == 0 || !label_parse(text, &probe->coming.label))

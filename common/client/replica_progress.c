@@ -1,7 +1,7 @@
 #include "common/client/replica_progress.h"
 
-void replica_progress_note(struct replica_progress *p, uint64_t offset, uint64_t primary_offset,
-			   uint64_t primary_us)
+void replica_progress_record(struct replica_progress *p, uint64_t offset, uint64_t primary_offset,
+			     uint64_t primary_us)
 {
 	if (p->goal_us != 0 && offset < p->goal) return;
 	if (p->goal_us > p->proven_us) p->proven_us = p->goal_us;

@@ -24,7 +24,7 @@ struct replica_progress {
 
 /* Record that the replica is at `offset`, and that the primary was at `primary_offset` at the time
  * `primary_us`. Both offsets must belong to the same replication id. */
-void replica_progress_note(struct replica_progress *p, uint64_t offset, uint64_t primary_offset,
-			   uint64_t primary_us);
+void replica_progress_record(struct replica_progress *p, uint64_t offset, uint64_t primary_offset,
+			     uint64_t primary_us);
 
 #endif

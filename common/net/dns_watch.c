@@ -62,7 +62,7 @@ static struct dns_threads *job_start(const struct dns_source *source)
 
 /* --- the watch ----------------------------------------------------------------------------- */
 
-static void watch_note(struct dns_watch *w, struct server_set servers, const char *problem)
+static void watch_record(struct dns_watch *w, struct server_set servers, const char *problem)
 {
 	struct dns_news *news = &w->news;
 	const uint64_t now_us = clock_now_us();
@@ -95,7 +95,7 @@ static void watch_on_done(int fd, short what, void *owner)
 	dns_threads_collect(w->thread, &done);
 	struct lookup_job *job = (struct lookup_job *)STAILQ_FIRST(&done);
 	if (job == NULL) return;
-	watch_note(w, job->servers, job->problem);
+	watch_record(w, job->servers, job->problem);
 	job_free(job);
 	watch_drop_job(w);
 	w->on_news(w->ctx);
@@ -112,8 +112,8 @@ static void watch_on_next(int fd, short what, void *owner)
 	}
 	w->thread = job_start(&w->source);
 	if (w->thread == NULL) {
-		watch_note(w, (struct server_set){ 0 },
-			   "no descriptor or thread is left to ask DNS");
+		watch_record(w, (struct server_set){ 0 },
+			     "no descriptor or thread is left to ask DNS");
 		w->on_news(w->ctx);
 		return;
 	}

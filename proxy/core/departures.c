@@ -50,7 +50,7 @@ void departure_unref(struct core *core, uint32_t client)
 	free(d);
 }
 
-void departure_note_progress(struct core *core, uint32_t client)
+void departure_record_progress(struct core *core, uint32_t client)
 {
 	struct departed_client *d = departure_get(core, client);
 	if (d->given_up_us > core_now(core)) d->given_up_us = core_now(core) + HALF_CLOSED_US;

@@ -34,7 +34,7 @@ void departure_ref(struct core *core, uint32_t client);
 void departure_unref(struct core *core, uint32_t client);
 /* Call it when the proxy resumes reading the client's input. Restarts the timeout HALF_CLOSED_US,
  * unless the client has already given up. */
-void departure_note_progress(struct core *core, uint32_t client);
+void departure_record_progress(struct core *core, uint32_t client);
 /* Treat the client as having given up. Call it when the proxy drops one of the client's requests.
  * The client's later writes are then dropped too, because they must not run if an earlier request
  * was skipped. */

@@ -163,7 +163,7 @@ struct server_pool {
 	uint32_t dest_base;	     /* server i is destination dest_base + i        */
 	uint32_t dest_count;	     /* its servers, then the replicas that are read */
 	uint32_t lanes;		     /* connections a worker may hold to each server */
-	uint64_t unheard_max_bytes;  /* for each connection: conn_takes_unheard() */
+	uint64_t unheard_max_bytes;  /* for each connection: conn_takes_async() */
 	struct stats_pool *stats;
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */

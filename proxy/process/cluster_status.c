@@ -15,7 +15,7 @@ json_t *cluster_node_name(const struct cluster_node *node)
 
 /* --- shards -------------------------------------------------------------------------------- */
 
-static json_t *copy_json(const struct cluster_node *node)
+static json_t *instance_json(const struct cluster_node *node)
 {
 	const char *role = node->is_primary ? "primary" : "replica";
 	return json_pack("{s:o, s:s, s:o?, s:s}", "address", cluster_node_name(node), "id",
@@ -27,7 +27,7 @@ static json_t *shard_json(const struct cluster_node *primary)
 {
 	return json_pack("{s:o, s:b, s:i, s:[], s:[o]}", "server", cluster_node_name(primary),
 			 "has_failed", primary->has_failed, "slots", (int)primary->slot_count,
-			 "slot_ranges", "copies", copy_json(primary));
+			 "slot_ranges", "copies", instance_json(primary));
 }
 
 /* True if the node is the primary of a shard. A failed primary without slots does not count. The
@@ -71,7 +71,7 @@ static void add_shards(const struct cluster_map *map, json_t *out)
 					      cluster_node_name(node));
 		if (node->is_primary || primary == NULL || !is_shard(primary)) continue;
 		json_array_append_new(json_object_get(shards[primary - map->nodes], "copies"),
-				      copy_json(node));
+				      instance_json(node));
 		replicas += !node->has_failed;
 	}
 	json_object_set_new(out, "shard_count", json_integer((json_int_t)json_array_size(list)));

@@ -18,9 +18,9 @@
 /* LOOK_US is the least time between two checks. The caller's timer fires once a second, but may
  * fire a little early. LOOK_US is under a second, so that such an early call still runs its check.
  * For the same reason, a point of the history may be added up to EARLY_US early. */
-enum { LOOK_US = 950000, EARLY_US = 100000 };
+enum { CHECK_US = 950000, EARLY_US = 100000 };
 
-struct fault_look {
+struct fault_check {
 	uint64_t now_us, wall_ms;
 	/* The time since the history's last point, or 0 if no new point is due. */
 	uint64_t history_us;
@@ -64,7 +64,7 @@ static json_t *rack_report(const struct config *config, const struct server_pool
  * stores a "flag" instead, which says that this rack may have missed a write of any key. The
  * warning is repeated only when the number of flags has grown, or when the number of differing keys
  * has grown tenfold. */
-static void look_at_rack(const struct config *config, const struct server_pool *pool)
+static void check_rack(const struct config *config, const struct server_pool *pool)
 {
 	struct stats_pool *stats = pool->stats;
 	const uint64_t keys = stats_pool_sum(stats, POOL_differing_keys);
@@ -95,8 +95,8 @@ static void log_change(const char *pool, const char *server, enum fault was, enu
 	else log_warn("pool %s: %s", pool, fault_description(is));
 }
 
-static void look_at_server(const struct server_pool *pool, const struct pool_server *server,
-			   uint64_t pool_writes, const struct fault_look *look)
+static void check_server(const struct server_pool *pool, const struct pool_server *server,
+			 uint64_t pool_writes, const struct fault_check *check)
 {
 	struct stats_server *stats = server->stats;
 	struct fault_state *state = stats->faults;
@@ -111,26 +111,26 @@ static void look_at_server(const struct server_pool *pool, const struct pool_ser
 	if (state->subject != 0 && state->subject != server->id) faults_reset(state, now);
 	state->subject = server->id;
 	const enum fault was = state->fault;
-	faults_look(state, now, look->now_us, look->wall_ms);
+	faults_check(state, now, check->now_us, check->wall_ms);
 	log_change(pool->spec->name, stats->name, was, state->fault);
-	if (look->history_us > 0) history_add(stats, look->history_us);
+	if (check->history_us > 0) history_add(stats, check->history_us);
 	if (pool->has_replicas)
-		wait_watch_look(&stats->wait_watch, stats_server_sum(stats, SERVER_copy_messages),
-				stats_server_sum(stats, SERVER_copy_waits), look->wall_ms);
+		wait_watch_check(&stats->wait_watch, stats_server_sum(stats, SERVER_copy_messages),
+				 stats_server_sum(stats, SERVER_copy_waits), check->wall_ms);
 }
 
 /* Updates the faults for requests that the proxy itself refuses. `is_new` means that the pool's
  * configuration has changed. The new configuration may allow requests that the old one refused, so
  * the earlier refusals are forgotten. */
-static void look_at_refusals(const struct server_pool *pool, bool is_new,
-			     const struct fault_look *look)
+static void check_refusals(const struct server_pool *pool, bool is_new,
+			   const struct fault_check *check)
 {
 	struct refusals *refusals = pool->stats->refusals;
 	bool was_fault[FAULT_MAX] = { false };
 	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++)
 		was_fault[f] = refusals_since_ms(refusals, f) != 0;
 	if (is_new) refusals_reset(refusals);
-	refusals_look(refusals, look->now_us, look->wall_ms);
+	refusals_check(refusals, check->now_us, check->wall_ms);
 	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++)
 		if (!was_fault[f] && refusals_since_ms(refusals, f) != 0)
 			log_change(pool->spec->name, NULL, FAULT_NONE, f);
@@ -138,13 +138,13 @@ static void look_at_refusals(const struct server_pool *pool, bool is_new,
 
 /* Checks whether the pool's hit rate has collapsed. Each worker has its own slot of metrics. The
  * gauge `hits_collapsed` is in the slot of worker 0, but only the main thread writes that gauge. */
-static void look_at_hits(struct stats_pool *stats, const struct fault_look *look)
+static void check_hits(struct stats_pool *stats, const struct fault_check *check)
 {
 	struct hit_watch *w = stats->hit_watch;
 	const bool was_collapsed = w->is_collapsed;
-	if (look->history_us > 0) history_add_hits(stats);
-	hit_watch_look(w, stats_pool_sum(stats, POOL_hits), stats_pool_missed_keys(stats),
-		       look->now_us, look->wall_ms);
+	if (check->history_us > 0) history_add_hits(stats);
+	hit_watch_check(w, stats_pool_sum(stats, POOL_hits), stats_pool_missed_keys(stats),
+			check->now_us, check->wall_ms);
 	if (w->is_collapsed == was_collapsed) return;
 	if (was_collapsed) {
 		metric_sub(&stats->slots[0].m[POOL_hits_collapsed], 1);
@@ -161,7 +161,7 @@ static void look_at_hits(struct stats_pool *stats, const struct fault_look *look
  *
  * This function clears the flag only when all servers are available again. A pause in the errors is
  * not enough, because the errors of one outage may be far apart. */
-static void look_at_outage(const struct server_pool *pool)
+static void check_outage(const struct server_pool *pool)
 {
 	if (!pool->gutter || !faults_has_unanswered(pool->stats)) return;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++)
@@ -169,7 +169,7 @@ static void look_at_outage(const struct server_pool *pool)
 	faults_forget_unanswered(pool->stats);
 }
 
-static void look_at_pool(const struct server_pool *pool, const struct fault_look *look)
+static void check_pool(const struct server_pool *pool, const struct fault_check *check)
 {
 	struct stats_pool *stats = pool->stats;
 	const uint64_t failed = stats_pool_sum(stats, POOL_failed_requests);
@@ -183,14 +183,14 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	if (stats->faults->subject != 0 && stats->faults->subject != pool->serial &&
 	    !pool->in_transition)
 		faults_reset(stats->faults, now);
-	look_at_refusals(
-	    pool, stats->faults->subject != 0 && stats->faults->subject != pool->serial, look);
+	check_refusals(pool, stats->faults->subject != 0 && stats->faults->subject != pool->serial,
+		       check);
 	stats->faults->subject = pool->serial;
 	const enum fault was = stats->faults->fault;
-	faults_look(stats->faults, now, look->now_us, look->wall_ms);
+	faults_check(stats->faults, now, check->now_us, check->wall_ms);
 	log_change(pool->spec->name, NULL, was, stats->faults->fault);
-	look_at_hits(stats, look);
-	look_at_outage(pool);
+	check_hits(stats, check);
+	check_outage(pool);
 	/* During a transition, a server may be in both the current and the next ring. Such a server
 	 * has a single fault state, so check it only once. */
 	const uint32_t next_count = pool->next != NULL ? pool->next->spec->server_count : 0;
@@ -198,30 +198,30 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 		pool->next->servers[i].stats->faults->is_joining = true;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		pool->servers[i].stats->faults->is_joining = false;
-		look_at_server(pool, &pool->servers[i], writes, look);
+		check_server(pool, &pool->servers[i], writes, check);
 	}
 	for (uint32_t i = 0; i < next_count; i++)
 		if (pool->next->servers[i].stats->faults->is_joining)
-			look_at_server(pool, &pool->next->servers[i], writes, look);
+			check_server(pool, &pool->next->servers[i], writes, check);
 }
 
 void fault_watch_run(struct fault_watch *w, const struct config *config, const struct snapshot *s)
 {
-	struct fault_look look = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
-	if (s == NULL || look.now_us - w->looked_us < LOOK_US) return;
-	w->looked_us = look.now_us;
-	if (w->sampled_us == 0) w->sampled_us = look.now_us - LOOK_US;
-	if (look.now_us - w->sampled_us + EARLY_US >= HISTORY_STEP_MS * 1000ull) {
-		look.history_us = look.now_us - w->sampled_us;
-		w->sampled_us = look.now_us;
+	struct fault_check check = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
+	if (s == NULL || check.now_us - w->checked_us < CHECK_US) return;
+	w->checked_us = check.now_us;
+	if (w->sampled_us == 0) w->sampled_us = check.now_us - CHECK_US;
+	if (check.now_us - w->sampled_us + EARLY_US >= HISTORY_STEP_MS * 1000ull) {
+		check.history_us = check.now_us - w->sampled_us;
+		w->sampled_us = check.now_us;
 	}
-	for (uint32_t i = 0; look.history_us > 0 && i < s->topology->pool_count; i++) {
-		slowness_step(s->pools[i]->stats, look.now_us, look.wall_ms);
-		command_times_step(s->pools[i]->stats, look.now_us, look.history_us);
+	for (uint32_t i = 0; check.history_us > 0 && i < s->topology->pool_count; i++) {
+		slowness_step(s->pools[i]->stats, check.now_us, check.wall_ms);
+		command_times_step(s->pools[i]->stats, check.now_us, check.history_us);
 	}
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
-		if (s->pools[i]->spec->server_count > 0) look_at_pool(s->pools[i], &look);
-		look_at_rack(config, s->pools[i]);
+		if (s->pools[i]->spec->server_count > 0) check_pool(s->pools[i], &check);
+		check_rack(config, s->pools[i]);
 	}
 }
 

@@ -20,7 +20,7 @@
 
 /* Initialize it with zeros. Times are monotonic. */
 struct fault_watch {
-	uint64_t looked_us;
+	uint64_t checked_us;
 	uint64_t sampled_us; /* when the last point was added to the history */
 };
 

@@ -9,7 +9,7 @@
 #include "proxy/process/publish.h"
 
 /* A little under the caller's period of 1 s, so that no check is skipped. */
-enum { LOOK_US = 900000 };
+enum { CHECK_US = 900000 };
 
 static void tell_trouble(struct proxy *p, const char *trouble)
 {
@@ -21,7 +21,7 @@ static void tell_trouble(struct proxy *p, const char *trouble)
 void password_watch_run(struct proxy *p)
 {
 	const uint64_t now_us = clock_now_us();
-	if (now_us - p->passwords_read_us < LOOK_US || !life_allows(p, ACT_FOLLOW)) return;
+	if (now_us - p->passwords_read_us < CHECK_US || !life_allows(p, ACT_FOLLOW)) return;
 	p->passwords_read_us = now_us;
 	struct err_at at = { 0 };
 	struct topology *t = NULL;

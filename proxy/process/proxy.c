@@ -70,7 +70,7 @@ static void proxy_on_full(void *ctx, uint16_t number, enum fault limit)
 	const struct proxy *p = ctx;
 	const struct snapshot *s = p->snapshot;
 	if (!s || number >= s->entry_count || !s->entries[number]) return;
-	refusals_note_client(s->entries[number]->pool->stats->refusals, limit);
+	refusals_record_client(s->entries[number]->pool->stats->refusals, limit);
 }
 
 /* Without it no pool is known: the agent has not sent any yet. */

@@ -54,7 +54,8 @@ static uint64_t proxy_copy_fds(const struct server_pool *pool, uint32_t workers)
 			workers;
 	for (uint32_t i = 0; pool->has_replicas && i < spec->server_count; i++) {
 		const struct server_spec *s = &spec->servers[i];
-		n += server_copy_count(s) + spec->sentinels.count + workers; /* and the bypass */
+		n +=
+		    server_instance_count(s) + spec->sentinels.count + workers; /* and the bypass */
 		if (pool->reads_replicas)
 			n += (uint64_t)s->replicas.count * spec->server_connections * workers;
 	}

@@ -2,29 +2,29 @@
 
 #include "proxy/snapshot/searches.h"
 
-static json_t *address_of(const struct found_copy *copy)
+static json_t *address_of(const struct found_instance *instance)
 {
 	char address[NET_NAME_MAX];
-	if (copy == NULL) return json_null();
-	net_addr_name(&copy->addr, address);
+	if (instance == NULL) return json_null();
+	net_addr_name(&instance->addr, address);
 	return json_string(address);
 }
 
 static json_t *describe(const struct search_result *result)
 {
-	json_t *copies = json_array();
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next) {
+	json_t *instances = json_array();
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next) {
 		const bool follows = c->role == FOUND_REPLICA || c->role == FOUND_SYNCING;
 		const enum found_role role = c->probe.is_answering ? c->role : FOUND_AWAY;
 		json_array_append_new(
-		    copies,
+		    instances,
 		    json_pack("{s:o, s:s?, s:s, s:o}", "address", address_of(c), "rack",
 			      c->spec.rack, "role", found_role_name(role), "lag_bytes",
 			      follows ? json_integer((json_int_t)c->lag_bytes) : json_null()));
 	}
 	json_t *out = json_pack("{s:o, s:I, s:o}", "primary", address_of(result->primary), "term",
-				(json_int_t)result->term, "copies", copies);
-	const struct found_copy *primary = result->primary;
+				(json_int_t)result->term, "copies", instances);
+	const struct found_instance *primary = result->primary;
 	if (primary == NULL || !primary->probe.is_answering)
 		json_object_set_new(
 		    out, "why", json_string(primary != NULL ? primary->probe.why : result->why));
@@ -47,7 +47,7 @@ static void set_stats(struct stats_server *stats, const struct search_state *sta
 	const struct search_result *result = state != NULL ? state->result : &none;
 	const bool is_served = result->primary != NULL && result->primary->probe.is_answering;
 	uint64_t in_step = 0;
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next)
 		in_step += c->role == FOUND_REPLICA;
 	json_decref(stats->copies);
 	stats->copies = state != NULL ? describe(result) : NULL;

@@ -5,7 +5,7 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/session/replies.h"
 
-void built_names_note(struct client_conn *c, const struct command *cmd)
+void built_names_count(struct client_conn *c, const struct command *cmd)
 {
 	const uint16_t id = cmd->info->id;
 	const bool loads = id == RESP_SCRIPT_LOAD || id == RESP_FUNCTION_LOAD;

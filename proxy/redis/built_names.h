@@ -14,6 +14,6 @@
 #include "proxy/session/client_state.h"
 
 /* For a command with op_info.scripts. Adds to the metric `concatenating_scripts`. */
-void built_names_note(struct client_conn *c, const struct command *cmd);
+void built_names_count(struct client_conn *c, const struct command *cmd);
 
 #endif

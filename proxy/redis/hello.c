@@ -66,7 +66,7 @@ static void ask_version(const struct route *leaf, void *ctx)
 		s->is_awaited |= dest_version_is_awaited(s->view->dests[leaf->leaf]);
 }
 
-static void note_version(const struct route *leaf, void *ctx)
+static void record_version(const struct route *leaf, void *ctx)
 {
 	struct version_survey *s = ctx;
 	if (!leaf_is_up(leaf, s->view)) return;
@@ -88,7 +88,7 @@ uint32_t client_hello_version(const struct client_conn *c)
 	struct version_survey s = { .view = c->worker->core.view };
 	if (!entry) return 0;
 	uint32_t *last = &entry->pool->stats->redis_version;
-	entry->type->each(entry, note_version, &s);
+	entry->type->each(entry, record_version, &s);
 	if (s.oldest == 0) return __atomic_load_n(last, __ATOMIC_RELAXED);
 	__atomic_store_n(last, s.oldest, __ATOMIC_RELAXED);
 	return s.oldest;

@@ -207,7 +207,7 @@ static void keys_begin(struct request *req, const struct route *entry)
 
 static bool is_hidden(const struct request *req, struct slice key)
 {
-	return resp_key_is_ours(key) || leaf_has_old_copy(keys_walk_of(req)->leaf, req, key);
+	return resp_key_is_ours(key) || leaf_has_stale_copy(keys_walk_of(req)->leaf, req, key);
 }
 
 static void keep_short(struct request *req, struct slice key)

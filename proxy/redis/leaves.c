@@ -21,7 +21,7 @@ void scan_leaf(const struct route *leaf, void *ctx)
 	if (l->count++ == l->at) l->wanted = leaf;
 }
 
-bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key)
+bool leaf_has_stale_copy(const struct route *leaf, const struct request *req, struct slice key)
 {
 	struct snapshot_view *view = req->view;
 	struct dual_way way;

@@ -24,7 +24,7 @@ void scan_leaf(const struct route *leaf, void *ctx);
 /* The server `leaf` has listed `key` in its reply to `req`. Returns true if the server has only a
  * leftover copy: the key has moved to another server, and the coordinator will delete it from
  * `leaf`. */
-bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key);
+bool leaf_has_stale_copy(const struct route *leaf, const struct request *req, struct slice key);
 
 /* True if the server is up and can have keys. A Cluster node without slots is left out, except
  * during a rebalance (all_leaf_is_keyless()). */

@@ -73,18 +73,18 @@ static void list_add(struct target_list *list, const struct pool_spec *pool,
 /* If the server has replicas, add them and also its primary. A failover during the command could
  * turn the primary into a replica, which must still get the command. Without a failover the primary
  * gets the command twice, which does no harm. */
-static void add_copies(struct target_list *list, const struct pool_spec *pool,
-		       const struct server_spec *server)
+static void add_instances(struct target_list *list, const struct pool_spec *pool,
+			  const struct server_spec *server)
 {
-	const uint32_t count = server_copy_count(server);
+	const uint32_t count = server_instance_count(server);
 	for (uint32_t i = 0; i < count && count > 1; i++)
-		list_add(list, pool, server, server_copy_at(server, i).endpoint);
+		list_add(list, pool, server, server_instance_at(server, i).endpoint);
 }
 
 static void add_ring(struct target_list *list, const struct server_pool *ring)
 {
 	for (uint32_t i = 0; i < ring->spec->server_count; i++)
-		add_copies(list, ring->spec, &ring->spec->servers[i]);
+		add_instances(list, ring->spec, &ring->spec->servers[i]);
 	for (uint32_t i = 0; ring->slots != NULL && i < ring->slots->replicas.count; i++) {
 		const struct server_spec *replica = &ring->slots->replicas.items[i];
 		list_add(list, ring->spec, replica, replica->endpoint);
@@ -118,7 +118,7 @@ static void on_down(void *ctx, const char *why)
 	target_end(t);
 }
 
-static void note_refusal(const struct config_target *t, struct slice reply)
+static void record_refusal(const struct config_target *t, struct slice reply)
 {
 	struct scratch *out = &t->change->refusal;
 	const size_t n = reply.n - strlen("-\r\n");
@@ -139,7 +139,7 @@ static void on_answer(void *ctx, const struct server_answer *a)
 		on_down(t, a->why);
 		return;
 	}
-	if (resp_is_error(a->bytes) && t->change->refusal.n == 0) note_refusal(t, a->bytes);
+	if (resp_is_error(a->bytes) && t->change->refusal.n == 0) record_refusal(t, a->bytes);
 	target_end(t);
 }
 

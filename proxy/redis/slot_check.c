@@ -51,6 +51,6 @@ bool slot_check_passes(const struct route *leaf, const struct request *req, stru
 				    leaf->pool->servers[server].copy->process) == 0 &&
 			     node_keeps_slots(told, leaf->pool->slots, server));
 	cluster_map_free(&told);
-	if (!passes) dest_doubt_role(d);
+	if (!passes) dest_recheck_role(d);
 	return passes;
 }

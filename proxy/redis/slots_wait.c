@@ -27,7 +27,7 @@ static void on_time_over(int fd, short what, void *owner)
 	client_look_again(owner);
 }
 
-static void note_if_unknown(const struct server_pool *pool, void *ctx)
+static void record_if_unknown(const struct server_pool *pool, void *ctx)
 {
 	const struct server_pool **unknown = ctx;
 	if (pool->slots != NULL && !pool->slots->are_known) *unknown = pool;
@@ -43,11 +43,11 @@ static const struct server_pool *find_unknown(struct client_conn *c, const struc
 	if (cmd->info->id == RESP_WATCH) {
 		const struct route *leaf =
 		    dual_locate_owner(entry, cmd->argv[1], &c->worker->core.rng);
-		if (leaf != NULL) note_if_unknown(leaf->pool, (void *)&unknown);
+		if (leaf != NULL) record_if_unknown(leaf->pool, (void *)&unknown);
 	} else if (entry->type->each_pool != NULL) {
-		entry->type->each_pool(entry, note_if_unknown, (void *)&unknown);
+		entry->type->each_pool(entry, record_if_unknown, (void *)&unknown);
 	} else {
-		note_if_unknown(entry->pool, (void *)&unknown);
+		record_if_unknown(entry->pool, (void *)&unknown);
 	}
 	return unknown;
 }

@@ -122,9 +122,9 @@ static void count_wait(const struct retry_queue *q)
 
 static bool is_primary_of(const struct dest *d, uint64_t search)
 {
-	const struct server_copy *copy = d->server->copy;
-	return d->last_snapshot == NULL && copy != NULL && !copy->is_replica &&
-	       copy->search == search;
+	const struct server_copy *instance = d->server->copy;
+	return d->last_snapshot == NULL && instance != NULL && !instance->is_replica &&
+	       instance->search == search;
 }
 
 /* Point q->primary at the server's primary in the newest view. Returns false if the server is gone,
@@ -264,7 +264,7 @@ static bool entry_has_elements(const struct failover_entry *e)
  * element is still in the target list. */
 static bool entry_has_last_copy(const struct failover_entry *e)
 {
-	return entry_has_elements(e) && !e->base.reply.lacks_copy && !e->is_move;
+	return entry_has_elements(e) && !e->base.reply.may_be_unreplicated && !e->is_move;
 }
 
 /* True if no client is left to receive the reply. Always false for a poll, because the code for
@@ -296,20 +296,21 @@ static void entry_on_reply(struct failover_entry *e, const struct answer *a)
 		return;
 	}
 	const struct answer failure = retry_entry_failure(&e->base, ERR_UNCONFIRMED_PUT_BACK);
-	retry_entry_note_run(&e->base);
+	retry_entry_record_run(&e->base);
 	entry_give_up_pop(e, STRAY_CONFIRMED, a->bytes);
 	retry_entry_end(&e->base, &failure);
 }
 
 /* Handle a try that has ended with an error, but that the server may have run anyway. */
-static void entry_on_doubt(struct failover_entry *e, struct request *try, const struct answer *a)
+static void entry_on_unknown_outcome(struct failover_entry *e, struct request *try,
+				     const struct answer *a)
 {
 	struct retry_entry *base = &e->base;
 	const bool is_coordinated = pool_is_coordinated(queue_of(e)->primary->pool->spec);
 	const bool may_undo = try->retry_mode != RETRY_MODE_NONE;
 	const bool may_go_on = may_undo && !base->queue->core->retry.is_closing;
 	const bool is_plain_pop = e->is_pop && !try->via.is_poll;
-	retry_entry_note_run(base);
+	retry_entry_record_run(base);
 	if (base->reply.buf != NULL && may_go_on && is_coordinated) {
 		retry_entry_set_state(base, base->req != NULL ? RETRY_HELD : RETRY_STRAY);
 		base->err = a->err;
@@ -353,7 +354,7 @@ static void judge(struct retry_entry *base, struct request *try, const struct an
 		 !(has_reply && pool_is_coordinated(queue_of(e)->primary->pool->spec)))
 		retry_entry_again(base, a->err, RETRY_AFTER_PAUSE);
 	else if (has_reply || a->in_doubt != NULL || err_is_unconfirmed(a->err))
-		entry_on_doubt(e, try, a);
+		entry_on_unknown_outcome(e, try, a);
 	else retry_entry_end(base, a);
 }
 

@@ -20,7 +20,7 @@ struct gate gate_for(const struct dest *d, const struct request *req, bool write
 	const bool is_open = gate.conn != NULL && gate.conn->state == CONN_READY;
 	if (is_open ? !gate.conn->is_responsive : writes) gate.action = GATE_PING;
 	else if (writes && dest_replica_lags(d) && conn_confirm_needs_check(d, req))
-		gate.action = GATE_AWAIT_COPY;
+		gate.action = GATE_AWAIT_REPLICA;
 	if (gate.action != GATE_GO && is_exempt(d, req)) gate.action = GATE_GO;
 	return gate;
 }

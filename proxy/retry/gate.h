@@ -16,8 +16,8 @@
 
 enum gate_action {
 	GATE_GO,
-	GATE_PING,	 /* the connection is not open, or is silent: send a PING first */
-	GATE_AWAIT_COPY, /* wait until a replica confirms writes again */
+	GATE_PING,	    /* the connection is not open, or is silent: send a PING first */
+	GATE_AWAIT_REPLICA, /* wait until a replica confirms writes again */
 };
 
 struct gate {

@@ -17,8 +17,9 @@
 /* The policy for this request, or NULL if the request never goes into a queue. */
 static const struct retry_policy *policy_of(const struct dest *d, const struct request *req)
 {
-	const struct server_copy *copy = d->server->copy;
-	if (copy == NULL || copy->is_replica || req->view == NULL || req->is_retry) return NULL;
+	const struct server_copy *instance = d->server->copy;
+	if (instance == NULL || instance->is_replica || req->view == NULL || req->is_retry)
+		return NULL;
 	if (d->pool->slots != NULL)
 		return req->slot != 0 && req->via.kind == LANE_SHARED ? &slot_policy : NULL;
 	/* On a private connection, only two kinds of requests need a queue: WATCH, which may wait
@@ -186,7 +187,7 @@ static void on_trouble(struct conn *c)
 
 static struct request *on_refusal(struct conn *c, struct request *req)
 {
-	dest_doubt_role(c->dest);
+	dest_recheck_role(c->dest);
 	on_trouble(c);
 	return is_direct(c->dest, req) ? adopt(c, req) : req;
 }

@@ -296,7 +296,7 @@ static const struct retry_entry *entry_find_passed(struct retry_entry *e)
 	return NULL;
 }
 
-void retry_entry_note_run(struct retry_entry *e)
+void retry_entry_record_run(struct retry_entry *e)
 {
 	struct retry_entry *earlier = TAILQ_FIRST(&e->queue->entries);
 	for (; e->writes && earlier != e; earlier = TAILQ_NEXT(earlier, link)) {
@@ -334,7 +334,7 @@ void retry_entry_done(struct retry_entry *e, const struct answer *a)
 		entry_repeat_read(e, a, passed->err);
 		return;
 	}
-	if (a->err == ERR_NONE || a->in_doubt != NULL) retry_entry_note_run(e);
+	if (a->err == ERR_NONE || a->in_doubt != NULL) retry_entry_record_run(e);
 	/* After a success, the queue returns to normal operation if `e` is the oldest entry, or if
 	 * no failed entry is waiting. Otherwise older entries may still be failing, and the success
 	 * of `e` says nothing about them. */
@@ -725,7 +725,7 @@ static bool entry_advance(struct retry_entry *e, struct dest *d)
 	case GATE_PING:
 		if (!has_open) entry_send_ping(e, gate.via);
 		break;
-	case GATE_AWAIT_COPY:
+	case GATE_AWAIT_REPLICA:
 		q->delay = ERR_NO_COPY;
 		q->has_stalled = true;
 		d->confirms.lagged_us = core_now(q->core);

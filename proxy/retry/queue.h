@@ -183,7 +183,7 @@ void retry_entry_again(struct retry_entry *e, enum err why, enum retry_pace pace
 /* Record that the request has run, or may have. If the request is a write that has overtaken an
  * earlier request, the earlier request will not be sent again, because it would then run after the
  * write. */
-void retry_entry_note_run(struct retry_entry *e);
+void retry_entry_record_run(struct retry_entry *e);
 /* Answers the request, unless it already has an answer. The entry stays in the queue. */
 void retry_entry_answer(struct retry_entry *e, const struct answer *a);
 /* Like retry_entry_answer(), and frees the entry. */

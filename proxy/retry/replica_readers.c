@@ -60,18 +60,18 @@ void replica_readers_fini(struct core *core)
 	core->servers.readers = NULL;
 }
 
-void replica_readers_note_write(struct core *core, uint32_t client)
+void replica_readers_record_write(struct core *core, uint32_t client)
 {
 	if (core->servers.readers != NULL)
 		reader_of(core, client)->primary_until_us = core_now(core) + AFTER_WRITE_US;
 }
 
-void replica_readers_note_watch(struct core *core, uint32_t client, bool is_watching)
+void replica_readers_record_watch(struct core *core, uint32_t client, bool is_watching)
 {
 	if (core->servers.readers != NULL) reader_of(core, client)->is_watching = is_watching;
 }
 
-void replica_readers_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn)
+void replica_readers_record_tracking(struct core *core, uint32_t client, replica_answer_fn *fn)
 {
 	if (core->servers.readers == NULL) return;
 	struct reading_client *reader = reader_of(core, client);
@@ -89,5 +89,5 @@ bool replica_readers_must_see(const struct request *req)
 
 void replica_readers_on_reply(struct core *core, const struct request *req)
 {
-	if (replica_readers_must_see(req)) replica_readers_note_write(core, req->lane);
+	if (replica_readers_must_see(req)) replica_readers_record_write(core, req->lane);
 }

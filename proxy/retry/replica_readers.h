@@ -26,8 +26,8 @@ void replica_readers_sweep(struct core *core);
 void replica_readers_on_reply(struct core *core, const struct request *req);
 
 /* `client` is the client's id, as in request.lane. */
-void replica_readers_note_write(struct core *core, uint32_t client);
-void replica_readers_note_watch(struct core *core, uint32_t client, bool is_watching);
+void replica_readers_record_write(struct core *core, uint32_t client);
+void replica_readers_record_watch(struct core *core, uint32_t client, bool is_watching);
 
 /* A callback for a client with CLIENT TRACKING. Such a client's reads go to the primary first. If
  * the primary fails and a replica answers the read `command` instead, the callback runs just before
@@ -36,7 +36,7 @@ typedef void replica_answer_fn(struct core *core, uint32_t client, const struct 
 			       struct slice command);
 /* Call it when a client with CLIENT TRACKING sends a read whose reply the client may cache. Pass
  * NULL for `fn` when the client stops tracking. */
-void replica_readers_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn);
+void replica_readers_record_tracking(struct core *core, uint32_t client, replica_answer_fn *fn);
 
 struct reading_client {
 	uint32_t id;

@@ -11,10 +11,10 @@ enum { NO_PLACE = INT32_MAX };
 
 struct read_entry {
 	struct retry_entry base;
-	const struct server_copy *copies; /* the server's replicas in the request's snapshot */
-	struct dest *primary;		  /* the server's primary in the same snapshot */
-	uint32_t place;			  /* the place of the current try */
-	uint32_t preferred;		  /* how many replicas are tried before the primary */
+	const struct server_copy *instances; /* the server's replicas in the request's snapshot */
+	struct dest *primary;		     /* the server's primary in the same snapshot */
+	uint32_t place;			     /* the place of the current try */
+	uint32_t preferred;		     /* how many replicas are tried before the primary */
 	bool is_pinned;
 	/* Called if a replica answers a client that uses CLIENT TRACKING. May be NULL. */
 	replica_answer_fn *on_fallback;
@@ -71,7 +71,7 @@ static struct dest *dest_at(const struct read_entry *e, uint32_t place)
 	if (place == e->preferred) return e->primary;
 	const uint32_t index =
 	    place < e->preferred ? (req->lane % e->preferred + place) % e->preferred : place - 1;
-	return req->view->dests[e->copies->replica_dest_base + index];
+	return req->view->dests[e->instances->replica_dest_base + index];
 }
 
 /* New reads skip a replica that is down or silent. Reads already sent there keep waiting. */
@@ -86,7 +86,7 @@ static bool replica_is_fit(const struct dest *d, const struct request *req)
  * NO_PLACE if there is none, or if the read is pinned. */
 static uint32_t find_place(const struct read_entry *e, uint32_t place)
 {
-	for (; !e->is_pinned && place <= e->copies->replica_count; place++)
+	for (; !e->is_pinned && place <= e->instances->replica_count; place++)
 		if (place == e->preferred || replica_is_fit(dest_at(e, place), e->base.req))
 			return place;
 	return NO_PLACE;
@@ -147,7 +147,7 @@ static void count(const struct read_entry *e, enum pool_metric m)
 	metric_add(&e->primary->pool->stats->slots[e->primary->core->index].m[m], 1);
 }
 
-static bool copy_has_failed(const struct answer *a)
+static bool instance_has_failed(const struct answer *a)
 {
 	if (a->err != ERR_NONE) return !err_is_final(a->err) && a->err != ERR_SHUTDOWN;
 	return a->kind == REPLY_ERROR && slice_begins(a->bytes, SLICE("-BUSY "));
@@ -163,7 +163,7 @@ static bool needs_primary(const struct read_entry *e, const struct request *try,
 {
 	if (e->primary->pool->slots == NULL || e->place == e->preferred) return false;
 	if (a->err != ERR_NONE)
-		return copy_has_failed(a) && a->err != ERR_NO_ANSWER &&
+		return instance_has_failed(a) && a->err != ERR_NO_ANSWER &&
 		       find_place(e, e->place + 1) == NO_PLACE;
 	return a->kind != REPLY_HIT || (try->info->route == OP_SPLIT && a->hits < try->key_count);
 }
@@ -185,7 +185,7 @@ static void judge(struct retry_entry *base, struct request *try, const struct an
 {
 	struct read_entry *e = (struct read_entry *)base;
 	const bool is_awaited = (base->req->flags & REQ_AWAITED) != 0;
-	const uint32_t next = copy_has_failed(a) ? find_place(e, e->place + 1) : NO_PLACE;
+	const uint32_t next = instance_has_failed(a) ? find_place(e, e->place + 1) : NO_PLACE;
 	if (is_awaited && needs_primary(e, try, a)) {
 		pin_slot(base);
 	} else if (is_awaited && next != NO_PLACE) {
@@ -210,9 +210,9 @@ static void begin_read(struct dest *d, struct request *req, const struct reading
 	    (reader != NULL && core_now(d->core) < reader->tracked_until_us);
 	struct read_entry *e =
 	    (struct read_entry *)retry_queue_add(&replica_policy, key_of(req), d, req);
-	e->copies = d->server->copy;
+	e->instances = d->server->copy;
 	e->primary = d;
-	e->preferred = prefers_primary ? 0 : e->copies->preferred_count;
+	e->preferred = prefers_primary ? 0 : e->instances->preferred_count;
 	e->on_fallback = prefers_primary && reader != NULL ? reader->on_fallback : NULL;
 	queue_of(e)->unpinned_count++;
 	send_try(e, find_place(e, 0));
@@ -223,7 +223,7 @@ bool replica_reads_take(struct dest *d, struct request *req)
 	struct core *core = d->core;
 	if (req->keeps_dest && req->info->access == OP_READ) return false;
 	if (replica_readers_must_see(req)) {
-		replica_readers_note_write(core, req->lane);
+		replica_readers_record_write(core, req->lane);
 		pin_before_write(d, req);
 		return false;
 	}

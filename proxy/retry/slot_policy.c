@@ -20,7 +20,7 @@ enum {
 /* An entry (a queued request) has a "doubt" if it is a script whose reply looks like a redirection,
  * and the check has not been answered yet. Either the node has really redirected the script, or the
  * script has run and returned that text. */
-struct doubt {
+struct unverified_redirect {
 	struct scratch reply, check;
 	uint64_t node; /* pool_server.id of the node that sent the reply */
 };
@@ -30,7 +30,8 @@ struct slot_entry {
 	/* pool_server.id of the node that a redirection named; 0: use the slot's owner. */
 	uint64_t target;
 	uint64_t target_us;
-	struct doubt *doubt; /* if not NULL, the next try is the check instead of the script */
+	/* if not NULL, the next try is the check instead of the script */
+	struct unverified_redirect *unverified;
 	uint8_t hops;
 };
 
@@ -40,7 +41,7 @@ struct slot_queue {
 	const struct server_pool *pool;
 	/* The id of the last node that refused a try. It is reset to 0 when a request succeeds. */
 	uint64_t refuser;
-	uint32_t doubt_count;
+	uint32_t unverified_count;
 };
 
 static struct slot_entry *entry_of(struct retry_entry *e)
@@ -86,26 +87,26 @@ static void init_entry(struct retry_entry *e, struct dest *d)
 	d->retries.has_had_try = true;
 }
 
-static void doubt_free(struct doubt *doubt)
+static void unverified_free(struct unverified_redirect *unverified)
 {
-	if (doubt == NULL) return;
-	scratch_fini(&doubt->reply);
-	scratch_fini(&doubt->check);
-	free(doubt);
+	if (unverified == NULL) return;
+	scratch_fini(&unverified->reply);
+	scratch_fini(&unverified->check);
+	free(unverified);
 }
 
 /* Remove the entry's doubt and return it. The caller frees the result, which may be NULL. */
-static struct doubt *entry_take_doubt(struct slot_entry *e)
+static struct unverified_redirect *entry_take_unverified(struct slot_entry *e)
 {
-	struct doubt *doubt = e->doubt;
-	queue_of(e)->doubt_count -= doubt != NULL;
-	e->doubt = NULL;
-	return doubt;
+	struct unverified_redirect *unverified = e->unverified;
+	queue_of(e)->unverified_count -= unverified != NULL;
+	e->unverified = NULL;
+	return unverified;
 }
 
 static void fini_entry(struct retry_entry *e)
 {
-	doubt_free(entry_take_doubt(entry_of(e)));
+	unverified_free(entry_take_unverified(entry_of(e)));
 }
 
 static void count_wait(const struct retry_queue *q)
@@ -130,9 +131,9 @@ static struct dest *locate(struct retry_entry *base, enum err *why_out)
 	struct core *core = q->base.core;
 	*why_out = q->pool == NULL ? ERR_NO_POOL : ERR_SLOTS_UNKNOWN;
 	if (q->pool == NULL || !q->pool->slots->are_known) return NULL;
-	struct dest *d = e->doubt != NULL ? queue_find_dest(q, e->doubt->node) : NULL;
+	struct dest *d = e->unverified != NULL ? queue_find_dest(q, e->unverified->node) : NULL;
 	if (d != NULL) return d;
-	doubt_free(entry_take_doubt(e));
+	unverified_free(entry_take_unverified(e));
 	if (e->target != 0 && core_now(core) < e->target_us + TARGET_US)
 		d = queue_find_dest(q, e->target);
 	if (d != NULL) return d;
@@ -143,11 +144,11 @@ static struct dest *locate(struct retry_entry *base, enum err *why_out)
 
 static void prepare(struct retry_entry *e, struct request *try)
 {
-	const struct doubt *doubt = entry_of(e)->doubt;
+	const struct unverified_redirect *unverified = entry_of(e)->unverified;
 	e->queue->dest->retries.has_had_try = true;
-	if (doubt == NULL) return;
+	if (unverified == NULL) return;
 	try->info = &resp_command_at(RESP_EXISTS)->op;
-	try->head = scratch_slice(&doubt->check);
+	try->head = scratch_slice(&unverified->check);
 }
 
 /* --- a try that has not run ---------------------------------------------------------------- */
@@ -188,9 +189,9 @@ static bool entry_follow(struct slot_entry *e, const struct redirection *r)
 static void queue_believe_node(struct slot_queue *q)
 {
 	q->refuser = q->base.dest->id;
-	for (struct retry_entry *e = TAILQ_FIRST(&q->base.entries); e != NULL && q->doubt_count > 0;
-	     e = TAILQ_NEXT(e, link))
-		if (e->state == RETRY_WAITING) doubt_free(entry_take_doubt(entry_of(e)));
+	for (struct retry_entry *e = TAILQ_FIRST(&q->base.entries);
+	     e != NULL && q->unverified_count > 0; e = TAILQ_NEXT(e, link))
+		if (e->state == RETRY_WAITING) unverified_free(entry_take_unverified(entry_of(e)));
 }
 
 static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struct redirection *r)
@@ -237,17 +238,18 @@ static bool queue_expects_refusal(const struct slot_queue *q, const struct redir
 /* A script may have returned this redirection as its own result. If that is possible for this
  * request, arrange for its next try to be the check, and return true. The check goes to the node
  * that sent the reply. */
-static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const struct redirection *r)
+static bool entry_begin_verifying(struct slot_entry *e, struct slice reply,
+				  const struct redirection *r)
 {
 	struct slot_queue *q = queue_of(e);
 	struct scratch check = { 0 };
 	if (r->kind == REDIRECTION_NONE || queue_expects_refusal(q, r) ||
 	    !redirection_put_check(e->base.req, reply, &check))
 		return false;
-	e->doubt = xmalloc(sizeof(*e->doubt));
-	*e->doubt = (struct doubt){ .check = check, .node = q->base.dest->id };
-	scratch_puts(&e->doubt->reply, reply);
-	q->doubt_count++;
+	e->unverified = xmalloc(sizeof(*e->unverified));
+	*e->unverified = (struct unverified_redirect){ .check = check, .node = q->base.dest->id };
+	scratch_puts(&e->unverified->reply, reply);
+	q->unverified_count++;
 	retry_entry_again(&e->base, redirection_error(r->kind), RETRY_AT_ONCE);
 	return true;
 }
@@ -256,11 +258,11 @@ static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const st
  * error that looked like a redirection is the script's result. */
 static void entry_answer_as_run(struct slot_entry *e, const char *server)
 {
-	struct doubt *doubt = entry_take_doubt(e);
+	struct unverified_redirect *unverified = entry_take_unverified(e);
 	retry_entry_end(&e->base, &(struct answer){ .kind = REPLY_ERROR,
-						    .bytes = scratch_slice(&doubt->reply),
+						    .bytes = scratch_slice(&unverified->reply),
 						    .server = server });
-	doubt_free(doubt);
+	unverified_free(unverified);
 }
 
 static void entry_on_check(struct slot_entry *e, const struct answer *a)
@@ -269,21 +271,22 @@ static void entry_on_check(struct slot_entry *e, const struct answer *a)
 		entry_answer_as_run(e, a->server);
 		return;
 	}
-	struct doubt *doubt = entry_take_doubt(e);
-	const struct redirection r = redirection_read(scratch_slice(&doubt->reply));
+	struct unverified_redirect *unverified = entry_take_unverified(e);
+	const struct redirection r = redirection_read(scratch_slice(&unverified->reply));
 	entry_on_trouble(e, redirection_error(r.kind), &r);
-	doubt_free(doubt);
+	unverified_free(unverified);
 }
 
 /* Call it when the node has run the write `e`, which shows that the node serves the keys of `e`.
  * Earlier scripts that share a key with `e` may be waiting for their check. Those scripts must have
  * run too, so deliver their apparent redirections as their results. */
-static void entry_settle_doubts(struct slot_entry *e, const char *server)
+static void entry_settle_unverified(struct slot_entry *e, const char *server)
 {
 	struct retry_entry *earlier = TAILQ_FIRST(&e->base.queue->entries), *next = NULL;
-	for (; queue_of(e)->doubt_count > 0 && earlier != &e->base; earlier = next) {
+	for (; queue_of(e)->unverified_count > 0 && earlier != &e->base; earlier = next) {
 		next = TAILQ_NEXT(earlier, link);
-		if (entry_of(earlier)->doubt != NULL && retry_entries_conflict(earlier, &e->base))
+		if (entry_of(earlier)->unverified != NULL &&
+		    retry_entries_conflict(earlier, &e->base))
 			entry_answer_as_run(entry_of(earlier), server);
 	}
 }
@@ -294,7 +297,7 @@ static void entry_settle_doubts(struct slot_entry *e, const char *server)
 static void entry_on_outcome(struct slot_entry *e, const struct answer *a)
 {
 	struct slot_queue *q = queue_of(e);
-	if (a->err == ERR_NONE && e->base.writes) entry_settle_doubts(e, a->server);
+	if (a->err == ERR_NONE && e->base.writes) entry_settle_unverified(e, a->server);
 	if (a->err == ERR_NONE && q->base.is_cautious &&
 	    &e->base == TAILQ_FIRST(&q->base.entries)) {
 		q->refuser = 0;
@@ -308,9 +311,9 @@ static void judge(struct retry_entry *base, struct request *try, const struct an
 	struct slot_entry *e = entry_of(base);
 	struct redirection r = { 0 };
 	const enum err trouble = trouble_of(try, a, &r);
-	if (e->doubt != NULL) entry_on_check(e, a);
+	if (e->unverified != NULL) entry_on_check(e, a);
 	else if (trouble == ERR_NONE) entry_on_outcome(e, a);
-	else if (!entry_begin_doubt(e, a->bytes, &r)) entry_on_trouble(e, trouble, &r);
+	else if (!entry_begin_verifying(e, a->bytes, &r)) entry_on_trouble(e, trouble, &r);
 }
 
 const struct retry_policy slot_policy = { .queue_size = sizeof(struct slot_queue),

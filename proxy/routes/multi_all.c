@@ -464,7 +464,7 @@ bool all_drops_gutter_values(const struct server_pool *pool, const struct op_inf
 const struct op_info *all_put_drop_gutter_values(const struct server_pool *pool,
 						 struct scratch *out)
 {
-	resp_put_strings(out, RESP_STRINGS("EVAL", lua_drop_copies, "0", pool->spec->name));
+	resp_put_strings(out, RESP_STRINGS("EVAL", lua_drop_gutter_values, "0", pool->spec->name));
 	return &resp_broadcast_at(RESP_EVAL)->op;
 }
 

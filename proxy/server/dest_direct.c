@@ -8,8 +8,8 @@
 #include "proxy/server/base/dest_signals.h"
 #include "proxy/server/base/gutter_hooks.h"
 #include "proxy/server/base/outcome.h"
+#include "proxy/server/conn/conn_async.h"
 #include "proxy/server/conn/conn_inspect.h"
-#include "proxy/server/conn/conn_unheard.h"
 #include "proxy/server/conn/late_writes.h"
 #include "proxy/server/dest_health.h"
 #include "proxy/server/dest_lanes.h"
@@ -47,7 +47,7 @@ static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *
 	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(d->server->stats, d->core->index, e);
 	if (pool_tells_outcome(d->pool) && req->view) e = outcome_of_unsent(e);
-	if (d->pool->slots && req->view) dest_doubt_role(d);
+	if (d->pool->slots && req->view) dest_recheck_role(d);
 	if (!dest_leave_to_gutter(d, req, e))
 		request_fail_later(d->core, req, e, d->server->spec->ring_name);
 }
@@ -81,7 +81,7 @@ static bool dest_send_after_probe(struct dest *d, struct request *req)
 	struct conn *c = lane == 0 ? d->probe : d->lanes[lane];
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return true;
-	if (is_unheard ? !conn_takes_unheard(c, req) : c->count >= d->pool->spec->inflight_max)
+	if (is_unheard ? !conn_takes_async(c, req) : c->count >= d->pool->spec->inflight_max)
 		return false;
 	conn_queue(c, req);
 	return true;
@@ -131,7 +131,7 @@ void dest_send_direct(struct dest *d, struct request *req)
 	}
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return;
-	if (req->unheard_bytes ? conn_takes_unheard(c, req) : conn_takes_awaited(c))
+	if (req->unheard_bytes ? conn_takes_async(c, req) : conn_takes_awaited(c))
 		conn_queue(c, req);
 	else dest_fail(d, req, ERR_QUEUE_FULL);
 }

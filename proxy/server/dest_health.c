@@ -166,7 +166,7 @@ static void dest_note_failure(struct dest *d, struct health_failure *f)
 	}
 	f->of_all_workers = stats_server_fail(d->server->stats, f->err, f->requests);
 	if (d->server->name) host_name_on_failure(d->server->name);
-	if (dest_can_fail_over(d)) dest_doubt_address(d);
+	if (dest_can_fail_over(d)) dest_recheck_address(d);
 	if (d->server->outage)
 		__atomic_store_n(&d->server->outage->is_refused, f->err == ERR_REFUSED,
 				 __ATOMIC_RELAXED);

@@ -82,7 +82,7 @@ static void dest_close_idle(struct dest *d)
 	for (uint32_t i = 0; i < d->lane_count; i++) {
 		struct conn *c = d->lanes[i];
 		if (c && c->state == CONN_READY && !dest_lane_is_own(d, i) &&
-		    conn_look_for_idle_us(c, now) >= spec->server_idle_timeout_ms * 1000ull)
+		    conn_check_idle_us(c, now) >= spec->server_idle_timeout_ms * 1000ull)
 			conn_close(c, ERR_NONE);
 	}
 }

@@ -14,7 +14,7 @@
 #include "proxy/server/dest_lanes.h"
 
 enum {
-	LOOK_US = 2000, /* the polling interval while the path changes */
+	CHECK_US = 2000, /* the polling interval while the path changes */
 	/* The timeout of LINK_HANDSHAKE. Within this time the node must agree to forward, and all
 	 * writes that went straight must be answered. */
 	CHANGE_US = 3000000,
@@ -197,7 +197,7 @@ static void link_set_state(struct site_link *l, enum site_link_state state)
 	if (l->state == LINK_FORWARDS) l->lost_us = core_now(l->core);
 	l->state = state;
 	if (state != LINK_STRAIGHT && state != LINK_FORWARDS && !io_timer_armed(&l->timer))
-		io_timer_set(&l->timer, LOOK_US);
+		io_timer_set(&l->timer, CHECK_US);
 }
 
 static void write_free(struct site_write *w)
@@ -354,7 +354,7 @@ static void check_handshake(struct site_link *l)
 	if (has_agreed && oldest_straight_us(l) == UINT64_MAX) {
 		go_forward(l);
 	} else if (now_us < l->until_us && (has_agreed || l->consent == CONSENT_OPEN)) {
-		io_timer_set(&l->timer, LOOK_US);
+		io_timer_set(&l->timer, CHECK_US);
 	} else {
 		log_info("writes for site %s go to each rack: node %s does not forward them",
 			 l->site, l->forwarder->server->spec->ring_name);
@@ -363,11 +363,11 @@ static void check_handshake(struct site_link *l)
 	}
 }
 
-static void look_at_drain(struct site_link *l)
+static void check_drain(struct site_link *l)
 {
 	if (l->forwarded == 0) leave_forwarder(l);
 	if (l->forwarded > 0 || core_now(l->core) < l->lost_us + SETTLE_US)
-		io_timer_set(&l->timer, LOOK_US);
+		io_timer_set(&l->timer, CHECK_US);
 	else if (!begin_handshake(l)) go_straight(l, BUSY_US);
 }
 
@@ -376,7 +376,7 @@ static void link_on_timer(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct site_link *l = owner;
 	if (l->state == LINK_HANDSHAKE) check_handshake(l);
-	else if (l->state == LINK_DRAINING) look_at_drain(l);
+	else if (l->state == LINK_DRAINING) check_drain(l);
 }
 
 static void on_barrier(struct frame *f, struct request *req, const struct answer *a)

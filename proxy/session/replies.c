@@ -155,7 +155,7 @@ static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
 {
 	metric_add(&client_pool_slot(c, req->pool)->m[POOL_forward_error], 1);
 	faults_count_pool(req->pool->stats, c->worker->core.index, fault_of_error(e));
-	refusals_note_error(req->pool->stats->refusals, e);
+	refusals_record_error(req->pool->stats->refusals, e);
 	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
 	 * the client is refused, and can use RESP2. */
 	if (e == ERR_NO_RESP3) client_stop_reading(c);
@@ -337,7 +337,7 @@ client_on_error(struct client_conn *c, struct request *req, const struct answer 
 	faults_count_pool(req->pool->stats, c->worker->core.index,
 			  f != FAULT_NONE ? f : fault_of_error(a->part_err));
 	client_count_error(c, req->pool, req->info, text);
-	if (!a->server) refusals_note_reply(req->pool->stats->refusals, text);
+	if (!a->server) refusals_record_reply(req->pool->stats->refusals, text);
 	client_learn_size(c, a->chain ? a->chain->bytes : a->bytes.n, req->key_count);
 }
 
@@ -416,7 +416,7 @@ void client_say(struct client_conn *c, const struct op_info *info, struct slice 
 	if (entry && info) client_count_error(c, entry->pool, info, text);
 	/* -ERR, CLIENT_ERROR, SERVER_ERROR */
 	if (entry && text.n > 6 && (text.p[0] == '-' || text.p[6] == '_'))
-		refusals_note_reply(entry->pool->stats->refusals, text);
+		refusals_record_reply(entry->pool->stats->refusals, text);
 	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
 }
 

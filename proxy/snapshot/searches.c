@@ -19,7 +19,7 @@ struct server_search {
 	struct primary_search *search;
 	uint64_t key; /* hash of the names of the pool and the server */
 	char *cluster, *pool, *server;
-	uint64_t endpoints[COPIES_MAX]; /* hashes of the instances' endpoints */
+	uint64_t endpoints[INSTANCES_MAX]; /* hashes of the instances' endpoints */
 	uint32_t endpoint_count;
 	uint64_t wanted; /* the last searches.round in which the topology had this server */
 	bool was_plain;	 /* the server had no replicas before this search began */
@@ -63,7 +63,7 @@ static uint64_t key_of(const struct pool_spec *pool, const struct server_spec *s
 
 static uint64_t endpoint_hash(const struct server_spec *server, uint32_t index)
 {
-	const struct endpoint endpoint = server_copy_at(server, index).endpoint;
+	const struct endpoint endpoint = server_instance_at(server, index).endpoint;
 	return hash_text(endpoint.port, endpoint.host);
 }
 
@@ -76,7 +76,7 @@ static bool is_entry_of(const struct server_search *e, const struct pool_spec *p
 {
 	if (strcmp(e->pool, pool->name) != 0 || strcmp(e->server, server->ring_name) != 0)
 		return false;
-	for (uint32_t i = 0; i < server_copy_count(server); i++)
+	for (uint32_t i = 0; i < server_instance_count(server); i++)
 		for (uint32_t k = 0; k < e->endpoint_count; k++)
 			if (e->endpoints[k] == endpoint_hash(server, i)) return true;
 	return pool_promoted_by(pool) == PROMOTED_BY_SENTINEL;
@@ -107,11 +107,11 @@ static void log_primary(struct server_search *e)
 
 static uint64_t primary_hash(const struct search_result *result)
 {
-	const struct found_copy *primary = result->primary;
+	const struct found_instance *primary = result->primary;
 	if (primary == NULL) return 0;
 	const struct redis_role *role = &primary->probe.facts.role;
 	uint64_t seed = hash_text(hash_text(result->term, role->process), role->history);
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next)
 		seed = XXH3_64bits_withSeed(&c->addr.ss, c->addr.len, seed);
 	return XXH3_64bits_withSeed(&primary->addr.ss, primary->addr.len, seed);
 }
@@ -242,7 +242,7 @@ static void want_server(struct searches *all, const char *cluster, const struct 
 	}
 	e->wanted = all->round;
 	e->reads_replicas = pool->reads == READS_NEAR || pool->reads == READS_REPLICAS;
-	e->endpoint_count = server_copy_count(server);
+	e->endpoint_count = server_instance_count(server);
 	for (uint32_t i = 0; i < e->endpoint_count; i++) e->endpoints[i] = endpoint_hash(server, i);
 }
 

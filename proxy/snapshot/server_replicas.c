@@ -6,7 +6,8 @@
 #include "proxy/server/base/host_name.h"
 
 /* Fills in `server` from the instance `found`, which is NULL if there is no primary. */
-static void set_copy(struct pool_server *server, const struct found_copy *found, uint64_t search)
+static void set_instance(struct pool_server *server, const struct found_instance *found,
+			 uint64_t search)
 {
 	server->copy = xcalloc(1, sizeof(*server->copy));
 	server->copy->search = search;
@@ -19,11 +20,11 @@ static void set_copy(struct pool_server *server, const struct found_copy *found,
 
 void server_replicas_set_primary(struct pool_server *server, const struct search_state *state)
 {
-	set_copy(server, state->result->primary, state->id);
+	set_instance(server, state->result->primary, state->id);
 	server->copy->term = state->result->term;
 	server->copy->tenure = state->tenure;
 	server->copy->is_lost = state->result->is_lost;
-	for (const struct found_copy *c = state->result->copies; c != NULL; c = c->next) {
+	for (const struct found_instance *c = state->result->instances; c != NULL; c = c->next) {
 		struct server_copy *primary = server->copy;
 		if (c == state->result->primary) continue;
 		primary->others = xreallocarray(primary->others, primary->other_count + 1,
@@ -33,20 +34,20 @@ void server_replicas_set_primary(struct pool_server *server, const struct search
 	}
 }
 
-static bool is_in_rack(const struct found_copy *copy, const char *rack)
+static bool is_in_rack(const struct found_instance *instance, const char *rack)
 {
-	return copy != NULL && rack != NULL && copy->spec.rack != NULL &&
-	       strcmp(copy->spec.rack, rack) == 0;
+	return instance != NULL && rack != NULL && instance->spec.rack != NULL &&
+	       strcmp(instance->spec.rack, rack) == 0;
 }
 
 /* A replica has counters of its own: its failures must not count against the primary. */
 static void add_replica(const struct server_pool *pool, const struct pool_server *server,
-			const struct found_copy *found, struct identities *identities)
+			const struct found_instance *found, struct identities *identities)
 {
 	char address[NET_NAME_MAX];
 	struct pool_server *replica = &server->copy->replicas[server->copy->replica_count++];
 	replica->spec = server->spec;
-	set_copy(replica, found, server->copy->search);
+	set_instance(replica, found, server->copy->search);
 	replica->copy->is_replica = true;
 	replica->id = identity_of(identities, pool, replica, NULL);
 	net_addr_name(&found->addr, address);
@@ -58,7 +59,7 @@ static void add_replica(const struct server_pool *pool, const struct pool_server
 uint32_t server_replicas_count(const struct search_result *result)
 {
 	uint32_t count = 0;
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next)
 		count += c->role == FOUND_REPLICA;
 	return count;
 }
@@ -73,14 +74,14 @@ uint32_t server_replicas_add(const struct server_pool *pool, struct pool_server 
 	primary->replicas = xcalloc(count, sizeof(*primary->replicas));
 	primary->replica_dest_base = dest_base;
 	const bool prefers_all = pool->spec->reads == READS_REPLICAS;
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next)
 		if (c->role == FOUND_REPLICA && (prefers_all || is_in_rack(c, rack)))
 			add_replica(pool, server, c, identities);
 	/* Prefer the replicas added so far, unless the primary is in the proxy's own rack too. Such
 	 * a primary is as near as those replicas, and its data never lags behind. */
 	if (prefers_all || !is_in_rack(result->primary, rack))
 		primary->preferred_count = primary->replica_count;
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+	for (const struct found_instance *c = result->instances; c != NULL; c = c->next)
 		if (c->role == FOUND_REPLICA && !prefers_all && !is_in_rack(c, rack))
 			add_replica(pool, server, c, identities);
 	return count;
@@ -88,19 +89,19 @@ uint32_t server_replicas_add(const struct server_pool *pool, struct pool_server 
 
 void server_replicas_fini(struct pool_server *server, struct identities *identities)
 {
-	struct server_copy *copy = server->copy;
-	if (copy == NULL) return;
-	for (uint32_t i = 0; i < copy->replica_count; i++) {
-		stats_server_unref(copy->replicas[i].stats);
-		identity_release(identities, copy->replicas[i].id);
-		host_name_unref(copy->replicas[i].name);
-		free(copy->replicas[i].copy->host);
-		free(copy->replicas[i].copy);
+	struct server_copy *instance = server->copy;
+	if (instance == NULL) return;
+	for (uint32_t i = 0; i < instance->replica_count; i++) {
+		stats_server_unref(instance->replicas[i].stats);
+		identity_release(identities, instance->replicas[i].id);
+		host_name_unref(instance->replicas[i].name);
+		free(instance->replicas[i].copy->host);
+		free(instance->replicas[i].copy);
 	}
-	for (uint32_t i = 0; i < copy->other_count; i++) free(copy->others[i].host);
-	free(copy->others);
-	free(copy->replicas);
-	free(copy->host);
-	free(copy);
+	for (uint32_t i = 0; i < instance->other_count; i++) free(instance->others[i].host);
+	free(instance->others);
+	free(instance->replicas);
+	free(instance->host);
+	free(instance);
 	server->copy = NULL;
 }

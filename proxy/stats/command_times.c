@@ -4,10 +4,10 @@
 
 #include "common/proto/redis/resp_commands.h"
 
-enum { NOTE_US = 10000000 };
+enum { SAMPLE_US = 10000000 };
 
 /* A sample: the counters at one moment. */
-struct command_note {
+struct command_sample {
 	uint64_t at_us, slow_requests;
 	uint32_t count;
 	struct command_time list[]; /* only the commands that were used, sorted by id */
@@ -44,31 +44,32 @@ static uint32_t keep_used(struct command_time *all, uint32_t count)
 	return used;
 }
 
-static struct command_note *note_new(const struct stats_pool *pool, uint64_t now_us)
+static struct command_sample *sample_new(const struct stats_pool *pool, uint64_t now_us)
 {
 	const bool is_used = stats_pool_sum(pool, POOL_client_requests) > 0;
 	struct command_time *all = is_used ? read_counters(pool) : NULL;
 	const uint32_t count = is_used ? keep_used(all, pool->codec->op_count) : 0;
-	struct command_note *note = xcalloc(1, sizeof(*note) + count * sizeof(note->list[0]));
-	note->at_us = now_us;
-	note->slow_requests = stats_pool_sum(pool, POOL_slow_requests);
-	note->count = count;
-	for (uint32_t i = 0; i < count; i++) note->list[i] = all[i];
+	struct command_sample *sample =
+	    xcalloc(1, sizeof(*sample) + count * sizeof(sample->list[0]));
+	sample->at_us = now_us;
+	sample->slow_requests = stats_pool_sum(pool, POOL_slow_requests);
+	sample->count = count;
+	for (uint32_t i = 0; i < count; i++) sample->list[i] = all[i];
 	free(all);
-	return note;
+	return sample;
 }
 
 void command_times_step(struct stats_pool *pool, uint64_t now_us, uint64_t step_us)
 {
-	struct command_note **notes = pool->command_notes;
-	if (notes[0] == NULL) { /* the pool is new, so its counters began at 0 */
-		notes[0] = xcalloc(1, sizeof(*notes[0]));
-		notes[0]->at_us = now_us - step_us;
+	struct command_sample **samples = pool->command_notes;
+	if (samples[0] == NULL) { /* the pool is new, so its counters began at 0 */
+		samples[0] = xcalloc(1, sizeof(*samples[0]));
+		samples[0]->at_us = now_us - step_us;
 	}
-	if (now_us / NOTE_US == notes[0]->at_us / NOTE_US) return;
-	free(notes[COMMAND_NOTES - 1]);
-	for (uint32_t i = COMMAND_NOTES - 1; i > 0; i--) notes[i] = notes[i - 1];
-	notes[0] = note_new(pool, now_us);
+	if (now_us / SAMPLE_US == samples[0]->at_us / SAMPLE_US) return;
+	free(samples[COMMAND_NOTES - 1]);
+	for (uint32_t i = COMMAND_NOTES - 1; i > 0; i--) samples[i] = samples[i - 1];
+	samples[0] = sample_new(pool, now_us);
 }
 
 struct command_minute command_times_read(const struct stats_pool *pool, uint64_t now_us)
@@ -76,7 +77,7 @@ struct command_minute command_times_read(const struct stats_pool *pool, uint64_t
 	struct command_minute out = { .seconds = 1,
 				      .slow_requests = stats_pool_sum(pool, POOL_slow_requests),
 				      .list = read_counters(pool) };
-	const struct command_note *oldest = NULL;
+	const struct command_sample *oldest = NULL;
 	for (uint32_t i = 0; i < COMMAND_NOTES && pool->command_notes[i] != NULL; i++)
 		oldest = pool->command_notes[i];
 	if (oldest != NULL) {

@@ -58,8 +58,8 @@ static const struct error_counts *counts_of(const struct stats_pool *p, uint32_t
 
 static uint64_t since(const uint64_t *count, const uint64_t *at_reset)
 {
-	const uint64_t noted = __atomic_load_n(at_reset, __ATOMIC_ACQUIRE);
-	return metric_get(count) - noted;
+	const uint64_t at_reset_value = __atomic_load_n(at_reset, __ATOMIC_ACQUIRE);
+	return metric_get(count) - at_reset_value;
 }
 
 void error_counts_reset(struct stats_pool *p)

@@ -22,7 +22,7 @@ struct fault_counts {
 struct fault_state {
 	/* What workers have recorded since the last check: the latest refusal, and the latest
 	 * failure that was not a refusal. Each is an atomic enum fault. */
-	uint8_t noted_refusal, noted_failure;
+	uint8_t latest_refusal, latest_failure;
 	/* The server's latest refusal, as an atomic enum fault. It is cleared when the server works
 	 * again. */
 	uint8_t last_refusal;

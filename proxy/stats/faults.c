@@ -16,15 +16,15 @@ static const double OLDER_WEIGHT = 0.7; /* each check multiplies the earlier cou
 
 /* --- workers ------------------------------------------------------------------------------- */
 
-static void faults_note(struct fault_state *s, enum fault f)
+static void faults_record(struct fault_state *s, enum fault f)
 {
-	uint8_t *noted = fault_is_refusal(f) ? &s->noted_refusal : &s->noted_failure;
+	uint8_t *recorded = fault_is_refusal(f) ? &s->latest_refusal : &s->latest_failure;
 	/* Store only if the value changes, so that workers do not compete for the cache line. */
-	if (__atomic_load_n(noted, __ATOMIC_RELAXED) != f)
-		__atomic_store_n(noted, (uint8_t)f, __ATOMIC_RELAXED);
+	if (__atomic_load_n(recorded, __ATOMIC_RELAXED) != f)
+		__atomic_store_n(recorded, (uint8_t)f, __ATOMIC_RELAXED);
 }
 
-enum fault faults_note_reply(struct stats_server *s, struct slice error)
+enum fault faults_record_reply(struct stats_server *s, struct slice error)
 {
 	const enum fault f = fault_of_server_reply(error);
 	/* Do not remember -NOPERM. It concerns one command, so it does not explain why later
@@ -35,7 +35,7 @@ enum fault faults_note_reply(struct stats_server *s, struct slice error)
 	return f;
 }
 
-void faults_note_no_right(struct stats_server *s)
+void faults_record_no_right(struct stats_server *s)
 {
 	__atomic_store_n(&s->faults->last_refusal, FAULT_NOPERM, __ATOMIC_RELAXED);
 }
@@ -49,11 +49,11 @@ void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f)
 {
 	/* The server is not to blame for a fault of the proxy. */
 	if (f == FAULT_NONE || fault_is_proxys(f)) return;
-	faults_note(s->faults, f);
+	faults_record(s->faults, f);
 	metric_add(&s->slots[worker].m[SERVER_failed_requests], 1);
 }
 
-void faults_note_close(struct stats_server *s, enum err e)
+void faults_record_close(struct stats_server *s, enum err e)
 {
 	const bool is_silent = e == ERR_REFUSED || e == ERR_CONNECT_TIMEOUT || e == ERR_TIMEOUT;
 	if (is_silent && faults_last_refusal(s) != FAULT_NONE)
@@ -83,7 +83,7 @@ void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e
 void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f)
 {
 	if (f == FAULT_NONE) return;
-	if (fault_is_proxys(f)) faults_note(p->faults, f);
+	if (fault_is_proxys(f)) faults_record(p->faults, f);
 	if ((f == FAULT_UNREACHABLE || f == FAULT_TIMEOUT) && !faults_has_unanswered(p))
 		__atomic_store_n(&p->faults->has_unanswered, true, __ATOMIC_RELAXED);
 	metric_add(&p->slots[worker].m[POOL_failed_requests], 1);
@@ -103,8 +103,8 @@ void faults_forget_unanswered(struct stats_pool *p)
 
 static enum fault take_reason(struct fault_state *s)
 {
-	const uint8_t refusal = __atomic_exchange_n(&s->noted_refusal, 0, __ATOMIC_RELAXED);
-	const uint8_t failure = __atomic_exchange_n(&s->noted_failure, 0, __ATOMIC_RELAXED);
+	const uint8_t refusal = __atomic_exchange_n(&s->latest_refusal, 0, __ATOMIC_RELAXED);
+	const uint8_t failure = __atomic_exchange_n(&s->latest_failure, 0, __ATOMIC_RELAXED);
 	return (enum fault)(refusal != FAULT_NONE ? refusal : failure);
 }
 
@@ -133,7 +133,7 @@ static bool is_over(const struct fault_state *s, struct fault_counts now, uint64
 	return quiet_us >= (fault_is_refusal(s->fault) ? FAULT_REFUSAL_IDLE_US : FAULT_IDLE_US);
 }
 
-void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms)
+void faults_check(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms)
 {
 	const uint64_t failed = growth(s->last.failed, now.failed);
 	const uint64_t worked = growth(s->last.worked, now.worked);

@@ -31,14 +31,14 @@ enum {
 
 /* Record that the server has answered a request with this error. The request may be a client's, or
  * the proxy's own. Returns the fault that the error shows. */
-enum fault faults_note_reply(struct stats_server *s, struct slice error);
+enum fault faults_record_reply(struct stats_server *s, struct slice error);
 /* Record that the server has answered -NOPERM to a command that the proxy needs in order to use the
  * connection. */
-void faults_note_no_right(struct stats_server *s);
+void faults_record_no_right(struct stats_server *s);
 /* Record that a connection to the server has ended with `e`. If `e` is a timeout or ERR_REFUSED,
  * the server is now unreachable. Its last error reply then no longer explains its failures, so
  * faults_last_refusal() is cleared. */
-void faults_note_close(struct stats_server *s, enum err e);
+void faults_record_close(struct stats_server *s, enum err e);
 /* Returns the fault that the latest refusal has shown, or FAULT_NONE once the server works
  * again. */
 enum fault faults_last_refusal(const struct stats_server *s);
@@ -56,7 +56,8 @@ void faults_forget_unanswered(struct stats_pool *p);
 
 /* Begin, change or end the fault, based on what has been counted and recorded since the last check.
  * `now_us` is monotonic. */
-void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms);
+void faults_check(struct fault_state *s, struct fault_counts now, uint64_t now_us,
+		  uint64_t wall_ms);
 /* Forget the fault and all failures so far. */
 void faults_reset(struct fault_state *s, struct fault_counts now);
 /* Returns the percentage of recent requests that failed: at least 1, or 0 when requests no longer

@@ -36,8 +36,8 @@ static void judge(struct hit_watch *w, uint32_t percent, uint64_t now_us, uint64
 	if (w->run == SAMPLES_TO_BEGIN) set_collapsed(w, true, now_us);
 }
 
-void hit_watch_look(struct hit_watch *w, uint64_t hits, uint64_t misses, uint64_t now_us,
-		    uint64_t wall_ms)
+void hit_watch_check(struct hit_watch *w, uint64_t hits, uint64_t misses, uint64_t now_us,
+		     uint64_t wall_ms)
 {
 	const uint64_t found = hits - w->hits, keys = found + (misses - w->misses);
 	const uint64_t took_us = now_us - w->sampled_us;

@@ -31,7 +31,7 @@ struct hit_watch {
 };
 
 /* Call it once a second, with the total numbers of keys found and not found. */
-void hit_watch_look(struct hit_watch *w, uint64_t hits, uint64_t misses, uint64_t now_us,
-		    uint64_t wall_ms);
+void hit_watch_check(struct hit_watch *w, uint64_t hits, uint64_t misses, uint64_t now_us,
+		     uint64_t wall_ms);
 
 #endif

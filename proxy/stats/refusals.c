@@ -30,46 +30,46 @@ static const struct {
 	{ "SERVER_ERROR object too large for cache", "", FAULT_VALUE_MAX },
 };
 
-static void note(struct refusals *r, enum fault f)
+static void record_refusal(struct refusals *r, enum fault f)
 {
 	if (f != FAULT_NONE)
-		__atomic_fetch_add(&r->runs[f - FAULT_FIRST_RULE].noted, 1, __ATOMIC_RELAXED);
+		__atomic_fetch_add(&r->runs[f - FAULT_FIRST_RULE].recorded, 1, __ATOMIC_RELAXED);
 }
 
-void refusals_note_reply(struct refusals *r, struct slice reply)
+void refusals_record_reply(struct refusals *r, struct slice reply)
 {
 	for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++) {
 		if (!slice_begins(reply, slice_of(replies[i].begin)) ||
 		    memmem(reply.p, reply.n, replies[i].within, strlen(replies[i].within)) == NULL)
 			continue;
-		note(r, replies[i].fault);
+		record_refusal(r, replies[i].fault);
 		return;
 	}
 }
 
-void refusals_note_error(struct refusals *r, enum err e)
+void refusals_record_error(struct refusals *r, enum err e)
 {
-	if (e == ERR_CROSS_SLOT) note(r, FAULT_SPREAD_KEYS);
-	if (e == ERR_REPLY_TOO_LARGE) note(r, FAULT_REPLY_MAX);
+	if (e == ERR_CROSS_SLOT) record_refusal(r, FAULT_SPREAD_KEYS);
+	if (e == ERR_REPLY_TOO_LARGE) record_refusal(r, FAULT_REPLY_MAX);
 }
 
 /* --- the main thread ----------------------------------------------------------------------- */
 
-void refusals_note_client(struct refusals *r, enum fault f)
+void refusals_record_client(struct refusals *r, enum fault f)
 {
-	note(r, f);
+	record_refusal(r, f);
 }
 
-void refusals_look(struct refusals *r, uint64_t now_us, uint64_t wall_ms)
+void refusals_check(struct refusals *r, uint64_t now_us, uint64_t wall_ms)
 {
 	for (struct refusal_run *run = r->runs; run < r->runs + KINDS; run++) {
-		const uint64_t noted = __atomic_exchange_n(&run->noted, 0, __ATOMIC_RELAXED);
+		const uint64_t recorded = __atomic_exchange_n(&run->recorded, 0, __ATOMIC_RELAXED);
 		const bool is_of_clients = FAULT_FIRST_RULE + (run - r->runs) >= FAULT_CLIENT_LIMIT;
 		if (now_us - run->last_us > (is_of_clients ? REFUSED_CLIENT_US : REFUSALS_QUIET_US))
-			run->requests = run->looks = 0;
-		if (noted == 0) continue;
-		if (run->looks++ == 0) run->since_ms = wall_ms;
-		run->requests += noted;
+			run->requests = run->checks = 0;
+		if (recorded == 0) continue;
+		if (run->checks++ == 0) run->since_ms = wall_ms;
+		run->requests += recorded;
 		run->last_us = now_us;
 	}
 }
@@ -77,8 +77,8 @@ void refusals_look(struct refusals *r, uint64_t now_us, uint64_t wall_ms)
 void refusals_reset(struct refusals *r)
 {
 	for (struct refusal_run *run = r->runs; run < r->runs + KINDS; run++) {
-		__atomic_store_n(&run->noted, 0, __ATOMIC_RELAXED);
-		run->requests = run->looks = 0;
+		__atomic_store_n(&run->recorded, 0, __ATOMIC_RELAXED);
+		run->requests = run->checks = 0;
 	}
 }
 
@@ -86,5 +86,6 @@ uint64_t refusals_since_ms(const struct refusals *r, enum fault f)
 {
 	const struct refusal_run *run = &r->runs[f - FAULT_FIRST_RULE];
 	if (f >= FAULT_CLIENT_LIMIT && run->requests > 0) return run->since_ms;
-	return run->requests >= REFUSALS_LEAST && run->looks >= REFUSALS_LOOKS ? run->since_ms : 0;
+	return run->requests >= REFUSALS_LEAST && run->checks >= REFUSALS_CHECKS ? run->since_ms
+										 : 0;
 }

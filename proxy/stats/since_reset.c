@@ -16,13 +16,13 @@ void since_reset_begin(struct stats_pool *p)
 /* Read the recorded value first. Otherwise a concurrent reset could make it larger than the sum. */
 uint64_t since_reset_sum(const struct stats_pool *p, enum pool_metric m)
 {
-	const uint64_t noted = __atomic_load_n(&p->at_reset[m], __ATOMIC_ACQUIRE);
-	return stats_pool_sum(p, m) - noted;
+	const uint64_t at_reset_value = __atomic_load_n(&p->at_reset[m], __ATOMIC_ACQUIRE);
+	return stats_pool_sum(p, m) - at_reset_value;
 }
 
 uint64_t since_reset_commands(const struct stats_pool *p, uint32_t op_id)
 {
-	const uint64_t noted =
+	const uint64_t at_reset_value =
 	    __atomic_load_n(&p->at_reset[POOL_METRIC_MAX + op_id], __ATOMIC_ACQUIRE);
-	return stats_pool_commands(p, op_id) - noted;
+	return stats_pool_commands(p, op_id) - at_reset_value;
 }

@@ -93,7 +93,7 @@ struct slowness {
 
 enum { COMMAND_NOTES = 6 };
 
-struct command_note;
+struct command_sample;
 struct fault_state;
 struct heavy;
 struct history;
@@ -115,7 +115,7 @@ struct stats_pool {
 	uint64_t *at_reset;	     /* atomic: since_reset.h */
 	struct recent *recent;	     /* main only: recent.h */
 	/* Main only: command_times.h. The newest is first; NULL: not made yet. */
-	struct command_note *command_notes[COMMAND_NOTES];
+	struct command_sample *command_notes[COMMAND_NOTES];
 	/* Main only: what the log has last said of a rack that needs a repair. */
 	uint64_t logged_differing_keys, logged_flagged_servers;
 	uint64_t local_cache_limit_bytes; /* main only; 0: the pool has no local cache */

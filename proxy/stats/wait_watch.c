@@ -4,20 +4,21 @@
 
 enum { LONG_MS = 10000, IDLE_MS = 60000 };
 
-void wait_watch_look(struct wait_watch *w, uint64_t messages, uint64_t waits, uint64_t wall_ms)
+void wait_watch_check(struct wait_watch *w, uint64_t messages, uint64_t waits, uint64_t wall_ms)
 {
-	const enum wait_cause noted =
-	    __atomic_exchange_n(&w->noted, WAIT_WITHOUT_CAUSE, __ATOMIC_RELAXED);
+	const enum wait_cause recorded =
+	    __atomic_exchange_n(&w->recorded, WAIT_WITHOUT_CAUSE, __ATOMIC_RELAXED);
 	const bool has_messages = messages - w->messages > waits - w->waits;
 	w->messages = messages;
 	w->waits = waits;
-	if (has_messages || (noted == WAIT_WITHOUT_CAUSE && wall_ms >= w->noted_ms + IDLE_MS)) {
+	if (has_messages ||
+	    (recorded == WAIT_WITHOUT_CAUSE && wall_ms >= w->recorded_ms + IDLE_MS)) {
 		w->since_ms = 0;
 		w->cause = WAIT_WITHOUT_CAUSE;
-	} else if (noted != WAIT_WITHOUT_CAUSE) {
-		w->noted_ms = wall_ms;
+	} else if (recorded != WAIT_WITHOUT_CAUSE) {
+		w->recorded_ms = wall_ms;
 		if (w->since_ms == 0) w->since_ms = wall_ms;
-		if (wall_ms >= w->since_ms + LONG_MS) w->cause = noted;
+		if (wall_ms >= w->since_ms + LONG_MS) w->cause = recorded;
 	}
 }
 

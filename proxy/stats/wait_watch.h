@@ -1,7 +1,7 @@
 /* wait_watch.h - notices when a server's writes are confirmed by WAIT for long. That is the slow
  * path; normally a replica's message confirms them (server/conn/proof.h).
  *
- * Threads:   workers call wait_watch_note(). The rest is for the main thread.
+ * Threads:   workers call wait_watch_record(). The rest is for the main thread.
  * Ownership: struct stats_server has one struct wait_watch. Zeros mean the fast path.
  * Errors:    none.
  */
@@ -21,20 +21,21 @@ enum wait_cause : uint8_t {
 };
 
 struct wait_watch {
-	enum wait_cause noted; /* atomic: of the latest confirmation by WAIT since the last look */
+	enum wait_cause
+	    recorded;	       /* atomic: of the latest confirmation by WAIT since the last look */
 	enum wait_cause cause; /* WAIT_WITHOUT_CAUSE until the slow path has lasted for long */
 	uint64_t since_ms;     /* Unix time of the first of those confirmations; 0: there is none */
-	uint64_t noted_ms;
+	uint64_t recorded_ms;
 	uint64_t messages, waits; /* the counters at the last look */
 };
 
-static inline void wait_watch_note(struct wait_watch *w, enum wait_cause cause)
+static inline void wait_watch_record(struct wait_watch *w, enum wait_cause cause)
 {
-	__atomic_store_n(&w->noted, cause, __ATOMIC_RELAXED);
+	__atomic_store_n(&w->recorded, cause, __ATOMIC_RELAXED);
 }
 
 /* Call it once a second, with the metrics `copy_messages` and `copy_waits`. */
-void wait_watch_look(struct wait_watch *w, uint64_t messages, uint64_t waits, uint64_t wall_ms);
+void wait_watch_check(struct wait_watch *w, uint64_t messages, uint64_t waits, uint64_t wall_ms);
 const char *wait_cause_text(enum wait_cause cause);
 
 #endif

@@ -70,9 +70,9 @@ static inline __attribute__((always_inline)) void request_send_multi(struct clie
 {
 	struct request *req = client_request(c, entry, cmd, in);
 	if (cmd->info->scripts) {
-		built_names_note(c, cmd);
+		built_names_count(c, cmd);
 		request_keep_script(req);
-		side_route_mark_look(c, req);
+		side_route_mark_check(c, req);
 	}
 	multi_send(&c->worker->core, entry, req, cmd);
 }
@@ -369,7 +369,7 @@ static void client_unpause(struct client_conn *c)
 {
 	const int no_reading = CLIENT_DEAD | CLIENT_PAUSED | CLIENT_CLOSING;
 	c->flags &= (uint8_t)~CLIENT_PAUSED;
-	if (c->has_left) departure_note_progress(&c->worker->core, c->id);
+	if (c->has_left) departure_record_progress(&c->worker->core, c->id);
 	bool again = c->ahead || (c->watch.want & IO_READ);
 	for (bool first = true; (c->in || c->ahead) && !(c->flags & no_reading); first = false) {
 		struct parse_resume resume = client_resume(c);

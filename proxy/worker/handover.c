@@ -37,8 +37,7 @@ static bool client_can_leave(const struct client_conn *c)
 {
 	const int busy = CLIENT_CLOSING | CLIENT_LINGER | CLIENT_BLOCKED;
 	/* Its next writes must not overtake those that this process still has for slow racks. */
-	if (c->session.side_route == SIDE_SITE && conns_have_unheard(&c->worker->core))
-		return false;
+	if (c->session.side_route == SIDE_SITE && conns_have_async(&c->worker->core)) return false;
 	return !(c->flags & busy) && !(c->holds & HOLD_SUBSCRIBING) &&
 	       (!c->last || client_may_stop_waiting(c)) && c->out.bytes == 0 &&
 	       !client_must_go_on(c);
@@ -106,7 +105,7 @@ void client_arrive(struct worker *w, struct moved_client *m)
 	struct client_conn *c = LIST_FIRST(&w->clients);
 	c->session = m->session;
 	c->session.user = NULL;
-	replica_readers_note_write(&w->core, c->id); /* it may have written a moment ago */
+	replica_readers_record_write(&w->core, c->id); /* it may have written a moment ago */
 	bool good = !m->user || client_stay_user(c, slice_of(m->user));
 	if (!m->user) client_stay_nobody(c);
 	free(m->user);

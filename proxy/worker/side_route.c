@@ -58,9 +58,9 @@ bool side_route_take_question(struct client_conn *c, const struct command *cmd)
 	return true;
 }
 
-void side_route_mark_look(const struct client_conn *c, struct request *req)
+void side_route_mark_check(const struct client_conn *c, struct request *req)
 {
-	if (slice_eq(req->key, SLICE(HEAL_LOOK_KEY)) && is_peer(c))
+	if (slice_eq(req->key, SLICE(HEAL_CHECK_KEY)) && is_peer(c))
 		req->via = lane_look(req->via.dialect);
 }
 

@@ -28,7 +28,7 @@ bool side_route_take_question(struct client_conn *c, const struct command *cmd);
 /* Call it for each script. For healing, other nodes send a script that reads our local server's
  * keys. If `req` is that script, this function assigns it to a separate connection (lane_look()),
  * on which reads do not affect the keys' LRU order. */
-void side_route_mark_look(const struct client_conn *c, struct request *req);
+void side_route_mark_check(const struct client_conn *c, struct request *req);
 /* `input` is all that the client has sent and that is not parsed yet. A node of another site sends
  * a special command to ask us to forward its writes (server/site_link.h). If `input` is that
  * command, this function answers it, and returns true. */

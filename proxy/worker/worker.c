@@ -166,9 +166,8 @@ static void worker_drain(struct worker *w, bool leaving, uint32_t timeout_ms)
 static void worker_tell_drained(struct worker *w)
 {
 	if (w->drained || w->waits.takes > 0 || w->core.retry.entry_count > 0 ||
-	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 ||
-	    conns_have_unheard(&w->core) || site_links_hold_writes(&w->core) ||
-	    heal_has_hints(&w->core))
+	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 || conns_have_async(&w->core) ||
+	    site_links_hold_writes(&w->core) || heal_has_hints(&w->core))
 		return;
 	w->drained = true;
 	mailbox_post(w->shared->main, &(struct mail){ .kind = MAIN_DRAINED, .id = w->core.index });

@@ -33,9 +33,9 @@ static void try_reply(struct slice reply)
 	check_ends(v.master_host, sizeof(v.master_host));
 	check_ends(v.history_before, sizeof(v.history_before));
 	check_ends(v.label_text, sizeof(v.label_text));
-	for (uint32_t i = 0; i < v.user_count; i++) check_ends(v.users[i], COPY_PROCESS_SIZE);
+	for (uint32_t i = 0; i < v.user_count; i++) check_ends(v.users[i], INSTANCE_PROCESS_SIZE);
 	for (uint32_t i = 0; i < v.replica_count; i++)
-		check_ends(v.replicas[i].process, COPY_PROCESS_SIZE);
+		check_ends(v.replicas[i].process, INSTANCE_PROCESS_SIZE);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)

@@ -72,11 +72,11 @@ static void give_addresses(struct pool_server *server)
 	const struct sockaddr_in at = { .sin_family = AF_INET,
 					.sin_port = htons(SIM_PORT + 1),
 					.sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-	struct server_copy *copy = server->copy = xcalloc(1, sizeof(*copy));
-	*copy = (struct server_copy){ .search = 1, .process = "old", .history = "aaaa" };
-	copy->others = xcalloc(copy->other_count = 1, sizeof(*copy->others));
-	copy->others->addr.len = sizeof(at);
-	memcpy(&copy->others->addr.ss, &at, sizeof(at));
+	struct server_copy *instance = server->copy = xcalloc(1, sizeof(*instance));
+	*instance = (struct server_copy){ .search = 1, .process = "old", .history = "aaaa" };
+	instance->others = xcalloc(instance->other_count = 1, sizeof(*instance->others));
+	instance->others->addr.len = sizeof(at);
+	memcpy(&instance->others->addr.ss, &at, sizeof(at));
 }
 
 static struct sock *warm_up(void)
@@ -165,7 +165,7 @@ START_TEST(a_write_is_confirmed_by_its_count_and_its_message)
 	answered_own(1, "");
 	ck_assert_msg(fake_connection_count(SIM_PORT) == 1,
 		      "a first write opens a side connection");
-	ck_assert_int_eq(sim_dest(0)->server->stats->wait_watch.noted, WAIT_WITHOUT_CAUSE);
+	ck_assert_int_eq(sim_dest(0)->server->stats->wait_watch.recorded, WAIT_WITHOUT_CAUSE);
 	ck_assert_uint_eq(sim_server_metric(0, SERVER_copy_messages), 2);
 	stop();
 }
@@ -787,7 +787,7 @@ static void answer_step(uint32_t server, const char *reply, bool confirms)
 }
 
 /* _i: the step that is not confirmed; 3: none. */
-START_TEST(each_step_of_an_import_waits_for_a_copy)
+START_TEST(each_step_of_an_import_waits_for_a_replica)
 {
 	static const char *const steps[] = { "*3\r\n$4\r\nDUMP\r\n:-1\r\n:0\r\n", ":1\r\n",
 					     ":1\r\n" };
@@ -807,7 +807,7 @@ START_TEST(each_step_of_an_import_waits_for_a_copy)
 END_TEST
 
 /* A deposed primary may still have a key that was deleted since. */
-START_TEST(the_read_of_a_short_string_waits_for_a_copy)
+START_TEST(the_read_of_a_short_string_waits_for_a_replica)
 {
 	struct sock *c = start_import("INCR", true), *source = fake_connection(SIM_PORT, 0);
 	ck_assert_ptr_nonnull(memmem(source->out, source->out_n, "GETRANGE", 8));
@@ -866,8 +866,8 @@ int main(void)
 	tcase_add_test(t, held_replies_stay_within_memory_max);
 	tcase_add_test(t, a_late_element_that_is_not_confirmed_goes_back);
 	tcase_add_test(t, an_element_does_not_go_back_to_another_primary);
-	tcase_add_loop_test(t, each_step_of_an_import_waits_for_a_copy, 0, 4);
-	tcase_add_test(t, the_read_of_a_short_string_waits_for_a_copy);
+	tcase_add_loop_test(t, each_step_of_an_import_waits_for_a_replica, 0, 4);
+	tcase_add_test(t, the_read_of_a_short_string_waits_for_a_replica);
 	tcase_add_test(t, a_delete_that_gave_its_value_up_may_have_run);
 	return sim_run("confirm", t);
 }

@@ -4,11 +4,11 @@
 
 #include "tests/sim/sim.h"
 
-#define GUTTER	  "    gutter_ms: 60000\n"
-#define HANGUP	  GUTTER "    gutter_on_hangup: true\n    timeout_ms: 3000\n"
-#define COPY	  "twinring:gutter:p:0:"
-#define VERSION	  "VERSION 1.6.18\r\n"
-#define TIMED_OUT "SERVER_ERROR Connection timed out (server s0)\r\n"
+#define GUTTER	   "    gutter_ms: 60000\n"
+#define HANGUP	   GUTTER "    gutter_on_hangup: true\n    timeout_ms: 3000\n"
+#define GUTTER_KEY "twinring:gutter:p:0:"
+#define VERSION	   "VERSION 1.6.18\r\n"
+#define TIMED_OUT  "SERVER_ERROR Connection timed out (server s0)\r\n"
 
 static struct sock *client, *home;
 static char key[32];
@@ -69,7 +69,8 @@ START_TEST(a_server_is_silent_after_its_time)
 	const uint32_t ms = ms_until_down(0);
 	ck_assert_uint_ge(ms, silences[_i].ms);
 	ck_assert_uint_le(ms, silences[_i].ms + 20);
-	ck_assert_ptr_nonnull(memmem(sim_server(1)->out, sim_server(1)->out_n, COPY, strlen(COPY)));
+	ck_assert_ptr_nonnull(
+	    memmem(sim_server(1)->out, sim_server(1)->out_n, GUTTER_KEY, strlen(GUTTER_KEY)));
 	sim_stop();
 }
 END_TEST
@@ -227,11 +228,12 @@ START_TEST(open_requests_go_on_in_their_order)
 	ms_until_down(0);
 	sim_send(client, "delete %s\r\n", key);
 	sim_expect(sim_server(1),
-		   "set " COPY "%s 0 60 1\r\na\r\nset " COPY "%s 0 9 5000\r\n%.5000s\r\n"
-		   "get " COPY "%s\r\ndelete " COPY "%s\r\n",
+		   "set " GUTTER_KEY "%s 0 60 1\r\na\r\nset " GUTTER_KEY
+		   "%s 0 9 5000\r\n%.5000s\r\n"
+		   "get " GUTTER_KEY "%s\r\ndelete " GUTTER_KEY "%s\r\n",
 		   key, key, value, key, key);
 	sim_send(sim_server(1),
-		 "STORED\r\nSTORED\r\nVALUE " COPY "%s 0 1\r\nb\r\nEND\r\nDELETED\r\n", key);
+		 "STORED\r\nSTORED\r\nVALUE " GUTTER_KEY "%s 0 1\r\nb\r\nEND\r\nDELETED\r\n", key);
 	sim_expect(client, "STORED\r\nSTORED\r\nVALUE %s 0 1\r\nb\r\nEND\r\nDELETED\r\n", key);
 	sim_stop();
 }
@@ -261,7 +263,7 @@ START_TEST(a_server_that_refuses_or_closes_a_new_connection_is_away_at_once)
 		sim_send(sim_server(0), "%s", "");
 	}
 	ck_assert_int_eq(dest_state(sim_dest(0)), DEST_TKO);
-	sim_expect(sim_server(1), "get " COPY "%s\r\n", sim_key(0, 0));
+	sim_expect(sim_server(1), "get " GUTTER_KEY "%s\r\n", sim_key(0, 0));
 	sim_stop();
 }
 END_TEST
@@ -308,7 +310,7 @@ START_TEST(a_return_is_noticed_within_300_ms)
 }
 END_TEST
 
-START_TEST(the_delete_waits_for_a_late_write_and_the_copy_goes_last)
+START_TEST(the_delete_waits_for_a_late_write_and_the_gutter_value_goes_last)
 {
 	start("memcached", 2, GUTTER);
 	sim_send(client, "set %s 0 0 1\r\na\r\n", key);
@@ -320,14 +322,14 @@ START_TEST(the_delete_waits_for_a_late_write_and_the_copy_goes_last)
 	sim_expect(sim_server(0), "delete %s\r\n", key);
 	sim_expect(sim_server(1), "%s", "");
 	sim_send(sim_server(0), "DELETED\r\n");
-	sim_expect(sim_server(1), "delete " COPY "%s\r\n", key);
+	sim_expect(sim_server(1), "delete " GUTTER_KEY "%s\r\n", key);
 	sim_send(sim_server(1), "DELETED\r\n");
 	ck_assert_uint_eq(dest_alarms(sim_dest(0)) | dest_alarms(sim_dest(1)), 0);
 	sim_stop();
 }
 END_TEST
 
-START_TEST(a_copy_that_is_written_after_the_return_is_deleted_too)
+START_TEST(a_gutter_value_written_after_the_return_is_deleted_too)
 {
 	start("memcached", 2, GUTTER);
 	sim_send(client, "set %s 0 0 1\r\na\r\n", key);
@@ -335,10 +337,11 @@ START_TEST(a_copy_that_is_written_after_the_return_is_deleted_too)
 	sim_send(home, "%s", "");
 	sim_send(sim_server(0), "DELETED\r\n");
 	struct sock *gutter = sim_server(1);
-	sim_expect(gutter, "set " COPY "%s 0 60 1\r\na\r\ndelete " COPY "%s\r\n", key, key);
+	sim_expect(gutter, "set " GUTTER_KEY "%s 0 60 1\r\na\r\ndelete " GUTTER_KEY "%s\r\n", key,
+		   key);
 	sim_send(gutter, "STORED\r\nDELETED\r\n");
 	sim_expect(client, "STORED\r\n");
-	sim_expect(gutter, "delete " COPY "%s\r\n", key);
+	sim_expect(gutter, "delete " GUTTER_KEY "%s\r\n", key);
 	sim_stop();
 }
 END_TEST
@@ -381,8 +384,8 @@ int main(void)
 	tcase_add_test(t, the_only_server_gets_all_of_the_timeout);
 	tcase_add_test(t, a_delete_that_our_limit_refuses_is_sent_later);
 	tcase_add_loop_test(t, a_return_is_noticed_within_300_ms, 0, 8);
-	tcase_add_test(t, the_delete_waits_for_a_late_write_and_the_copy_goes_last);
-	tcase_add_test(t, a_copy_that_is_written_after_the_return_is_deleted_too);
+	tcase_add_test(t, the_delete_waits_for_a_late_write_and_the_gutter_value_goes_last);
+	tcase_add_test(t, a_gutter_value_written_after_the_return_is_deleted_too);
 	tcase_add_test(t, a_moving_key_gets_no_gutter_but_its_delete_is_kept);
 	return sim_run("gutter", t);
 }

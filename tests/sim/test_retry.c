@@ -30,16 +30,16 @@ static void edit_pool(struct pool_spec *pool)
 
 static void edit_server(struct pool_server *server)
 {
-	struct server_copy *copy = server->copy = xcalloc(1, sizeof(*copy));
-	copy->search = 1;
-	copy->is_lost = is_lost;
+	struct server_copy *instance = server->copy = xcalloc(1, sizeof(*instance));
+	instance->search = 1;
+	instance->is_lost = is_lost;
 	if (primary == NOBODY) {
 		server->addr.len = 0;
 		return;
 	}
-	copy->term = instances[primary].label.term;
-	snprintf(copy->process, sizeof(copy->process), "%s", instances[primary].process);
-	snprintf(copy->history, sizeof(copy->history), "%s", instances[primary].history);
+	instance->term = instances[primary].label.term;
+	snprintf(instance->process, sizeof(instance->process), "%s", instances[primary].process);
+	snprintf(instance->history, sizeof(instance->history), "%s", instances[primary].history);
 }
 
 static void find(int index)

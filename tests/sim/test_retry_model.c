@@ -88,16 +88,16 @@ static void edit_server(struct pool_server *server)
 	if (model.found == NOBODY) server->addr.len = 0;
 }
 
-static void find(int copy)
+static void find(int instance)
 {
 	static const char *const options[SETUPS] = {
 		"", "    reads: replicas\n", "    local_cache: {memory: 1m}\n",
 		"    reads: replicas\n    local_cache: {memory: 1m}\n"
 	};
-	static struct found_copy replica = { .spec.endpoint.host = "127.0.0.1",
-					     .role = FOUND_REPLICA,
-					     .addr.len = sizeof(struct sockaddr_in) };
-	static const struct search_result result = { .copies = &replica };
+	static struct found_instance replica = { .spec.endpoint.host = "127.0.0.1",
+						 .role = FOUND_REPLICA,
+						 .addr.len = sizeof(struct sockaddr_in) };
+	static const struct search_result result = { .instances = &replica };
 	const struct sockaddr_in at = { .sin_family = AF_INET,
 					.sin_port = htons((uint16_t)(SIM_PORT + 1 - model.master)),
 					.sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -107,7 +107,7 @@ static void find(int copy)
 	snprintf(text, sizeof(text), "    timeout_ms: 0\n%s", options[model.setup]);
 	sim.found = model.setup & READS_REPLICA ? &result : NULL;
 	model.replica_port = sim.found != NULL ? ntohs(at.sin_port) : 0;
-	model.found = copy;
+	model.found = instance;
 	sim_swap("redis", 1, text, "");
 }
 
@@ -133,7 +133,7 @@ static struct model_link *link_of(const struct sock *s)
 	return NULL;
 }
 
-static void note_change(uint32_t key)
+static void record_change(uint32_t key)
 {
 	for (uint32_t i = 0; i < model.link_count; i++) {
 		model.links[i].changed |= model.links[i].tracked & 1U << key;
@@ -154,7 +154,7 @@ static void send_reports(struct sock *s)
 static void write_shared_keys(void)
 {
 	model.shared_value++;
-	for (uint32_t key = CLIENTS; key < KEYS; key++) note_change(key);
+	for (uint32_t key = CLIENTS; key < KEYS; key++) record_change(key);
 }
 
 /* A replica may lack the writes of the last LAG_US. */
@@ -181,7 +181,7 @@ static void run_write(struct slice command, struct scratch *reply)
 		      "write %u has run after write %u", number, c->value);
 	op->has_run = true;
 	op->ran_us = clock_now_us();
-	note_change(number_at(command, 1));
+	record_change(number_at(command, 1));
 	if (number > c->value) c->value = number;
 	scratch_puts(reply, SLICE("+OK\r\n"));
 }
@@ -192,12 +192,12 @@ static void put_text(struct scratch *reply, struct scratch *text)
 	scratch_fini(text);
 }
 
-static void run_own(int copy, struct slice command, struct scratch *reply)
+static void run_own(int instance, struct slice command, struct scratch *reply)
 {
 	struct scratch text = { 0 };
 	if (word_is(command, 0, "INFO")) {
-		scratch_printf(&text, "run_id:copy%d\r\nrole:%s\r\n", copy,
-			       copy == model.master ? "master" : "slave");
+		scratch_printf(&text, "run_id:copy%d\r\nrole:%s\r\n", instance,
+			       instance == model.master ? "master" : "slave");
 		put_text(reply, &text);
 	} else if (word_is(command, 0, "GET") && word_is(command, 1, "twinring:label")) {
 		struct label label = { .pool = "p", .server = "s0", .term = model.term };
@@ -207,7 +207,7 @@ static void run_own(int copy, struct slice command, struct scratch *reply)
 		put_text(reply, &text);
 	} else if (word_is(command, 0, "GET")) {
 		scratch_puts(reply, SLICE("$1\r\n2\r\n"));
-	} else if (word_is(command, 0, "WAIT") && copy != model.master) {
+	} else if (word_is(command, 0, "WAIT") && instance != model.master) {
 		scratch_puts(reply, SLICE("-ERR WAIT cannot be used with replica instances.\r\n"));
 	} else if (word_is(command, 0, "WAIT")) {
 		scratch_puts(reply, slice_of(roll(30) == 0 ? ":0\r\n" : ":1\r\n"));
@@ -233,7 +233,7 @@ static void run_on_link(struct sock *s, struct slice command, struct scratch *re
 }
 
 /* False: the connection is blocked, or has sent nothing. */
-static bool serve_one(int copy, struct sock *s)
+static bool serve_one(int instance, struct sock *s)
 {
 	struct scratch reply = { 0 };
 	if (s->closed || s->eof) return false;
@@ -251,8 +251,8 @@ static bool serve_one(int copy, struct sock *s)
 		scratch_printf(&reply, ":%u\r\n", value_at(s, number_at(command, 1)));
 		model.bypassed_count += model.holds_waits;
 	} else if (!word_is(command, 0, "SET")) {
-		run_own(copy, command, &reply);
-	} else if (copy != model.master) {
+		run_own(instance, command, &reply);
+	} else if (instance != model.master) {
 		scratch_puts(&reply,
 			     SLICE("-READONLY You can't write against a read only replica.\r\n"));
 	} else if (model.refuses) {
@@ -269,16 +269,17 @@ static bool serve_one(int copy, struct sock *s)
 /* Each connection gets on by `most` commands at most. */
 static void serve(uint32_t most)
 {
-	for (int copy = 0; copy < 2; copy++)
-		for (uint32_t n = 0; n < fake_connection_count((uint16_t)(SIM_PORT + copy)); n++) {
-			struct sock *s = fake_connection((uint16_t)(SIM_PORT + copy), n);
+	for (int instance = 0; instance < 2; instance++)
+		for (uint32_t n = 0; n < fake_connection_count((uint16_t)(SIM_PORT + instance));
+		     n++) {
+			struct sock *s = fake_connection((uint16_t)(SIM_PORT + instance), n);
 			uint32_t left = s->closed ? 0 : roll(most + 1);
-			while (left > 0 && serve_one(copy, s)) left--;
+			while (left > 0 && serve_one(instance, s)) left--;
 		}
 	sim_settle();
 }
 
-static void note_departing_writes(const struct sock *s, const char *bytes, size_t n)
+static void record_departing_writes(const struct sock *s, const char *bytes, size_t n)
 {
 	struct slice rest = { bytes, n };
 	if (s->reads == 0) model.is_to_replica[s->fd - FAKE_FD] = s->port == model.replica_port;
@@ -429,7 +430,7 @@ START_TEST(clients_see_one_redis)
 	sim.checks_labels = true;
 	sim.edit_pool = edit_pool;
 	sim.edit_server = edit_server;
-	fake_on_write = note_departing_writes;
+	fake_on_write = record_departing_writes;
 	find(0);
 	for (uint32_t i = 0; i < CLIENTS; i++) model.clients[i].sock = sim_client();
 	for (uint32_t step = 0; step < STEPS; step++) play_step();

@@ -6,16 +6,16 @@
  *
  * The Makefile links each test program with --wrap=_mark_point, which gives these names. */
 
-enum { LINES = 4096, NOTES_PER_LINE = 100 };
+enum { LINES = 4096, MARKS_PER_LINE = 100 };
 
-void note_in_libcheck(const char *file, int line) __asm__("__real__mark_point");
-void note_if_new(const char *file, int line) __asm__("__wrap__mark_point");
+void mark_in_libcheck(const char *file, int line) __asm__("__real__mark_point");
+void mark_if_new(const char *file, int line) __asm__("__wrap__mark_point");
 
-void note_if_new(const char *file, int line)
+void mark_if_new(const char *file, int line)
 {
-	static _Thread_local unsigned char notes[LINES];
-	unsigned char *count = &notes[line % LINES];
-	if (*count == NOTES_PER_LINE) return;
+	static _Thread_local unsigned char marks[LINES];
+	unsigned char *count = &marks[line % LINES];
+	if (*count == MARKS_PER_LINE) return;
 	++*count;
-	note_in_libcheck(file, line);
+	mark_in_libcheck(file, line);
 }

@@ -9,7 +9,7 @@
 static uint64_t hash_of(const struct pool_spec *pool, const struct server_spec *server,
 			uint32_t copy)
 {
-	const struct endpoint endpoint = server_copy_at(server, copy).endpoint;
+	const struct endpoint endpoint = server_instance_at(server, copy).endpoint;
 	const uint64_t seed = (uint64_t)pool->protocol << 16 | endpoint.port;
 	return XXH3_64bits_withSeed(endpoint.host, strlen(endpoint.host), seed);
 }
@@ -30,10 +30,10 @@ void address_set_fill(struct address_set *set, const struct pool_spec *ring)
 	size_t room = 0;
 	address_set_fini(set);
 	for (uint32_t i = 0; i < ring->server_count; i++)
-		room += server_copy_count(&ring->servers[i]);
+		room += server_instance_count(&ring->servers[i]);
 	set->hashes = xcalloc(room, sizeof(*set->hashes));
 	for (uint32_t i = 0; i < ring->server_count; i++)
-		for (uint32_t k = 0; k < server_copy_count(&ring->servers[i]); k++)
+		for (uint32_t k = 0; k < server_instance_count(&ring->servers[i]); k++)
 			set->hashes[set->count++] = hash_of(ring, &ring->servers[i], k);
 	qsort(set->hashes, set->count, sizeof(*set->hashes), by_value);
 }
@@ -41,7 +41,7 @@ void address_set_fill(struct address_set *set, const struct pool_spec *ring)
 bool address_set_has(const struct address_set *set, const struct pool_spec *pool,
 		     const struct server_spec *server)
 {
-	for (uint32_t k = 0; set->count > 0 && k < server_copy_count(server); k++)
+	for (uint32_t k = 0; set->count > 0 && k < server_instance_count(server); k++)
 		if (has_hash(set, hash_of(pool, server, k))) return true;
 	return false;
 }

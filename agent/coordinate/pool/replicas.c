@@ -111,7 +111,7 @@ static bool has_address(const struct server_spec *server, const char *address)
 {
 	struct replica_spec copy;
 	if (replica_spec_parse(address, &copy) != NULL) return false;
-	const bool has = server_copy_index(server, &copy.endpoint) >= 0;
+	const bool has = server_instance_index(server, &copy.endpoint) >= 0;
 	replica_spec_fini(&copy);
 	return has;
 }
@@ -258,7 +258,7 @@ static void on_event(void *ctx, const char *what, const char *server, const char
 	json_t *reports = replicas_reports(mp);
 	const struct diagnosis_context scene = managed_pool_scene(mp, reports);
 	const bool is_bad = strcmp(what, agent_event_name(AGENT_EVENT_UNPROTECTED)) == 0;
-	json_t *help = is_bad ? diagnosis_of_copies(&scene, server) : NULL;
+	json_t *help = is_bad ? diagnosis_of_instances(&scene, server) : NULL;
 	char *text =
 	    xasprintf("%s%s%s", why, help ? "; " : "", help ? json_string_value(help) : "");
 	managed_pool_announce_server(mp, what, server, text);

@@ -41,7 +41,7 @@ static void edit_ring(const struct managed_pool *mp, const struct spec *wanted, 
 	for (uint32_t i = 0; i < ring->server_count; i++) {
 		const struct server_spec *was = &ring->servers[i];
 		struct server_spec *is = &e->rings[which].servers[i];
-		if (e->keeps_replicas || server_copies_equal(was, is) ||
+		if (e->keeps_replicas || server_instances_equal(was, is) ||
 		    must_wait(mp, which, was)) {
 			*is = *was;
 			continue;
@@ -111,7 +111,7 @@ static bool has_own_addresses(const struct moving_edits *e, const struct pool_sp
 		for (uint32_t k = 0; k < ring->server_count; k++) {
 			const struct server_spec *other = &ring->servers[k];
 			const bool is_itself = strcmp(s->ring_name, other->ring_name) == 0 &&
-					       server_copies_equal(s, other);
+					       server_instances_equal(s, other);
 			if (is_itself || !servers_share_address(s, other)) continue;
 			snprintf(why_out->why, sizeof(why_out->why),
 				 "server %.60s would get an address that server %.60s still uses: "

@@ -119,9 +119,9 @@ static bool find_primary(const struct check *c, const struct server_spec *s,
 
 static bool keeps_all_copies(const struct server_spec *was, const struct server_spec *is)
 {
-	for (uint32_t i = 0; i < server_copy_count(was); i++) {
-		const struct replica_spec copy = server_copy_at(was, i);
-		if (server_copy_index(is, &copy.endpoint) < 0) return false;
+	for (uint32_t i = 0; i < server_instance_count(was); i++) {
+		const struct replica_spec copy = server_instance_at(was, i);
+		if (server_instance_index(is, &copy.endpoint) < 0) return false;
 	}
 	return true;
 }
@@ -147,7 +147,7 @@ static void check_primary_stays(struct check *c, const struct server_spec *was,
 		return;
 	}
 	replica_spec_print(&primary, &address);
-	if (server_copy_index(is, &primary.endpoint) < 0)
+	if (server_instance_index(is, &primary.endpoint) < 0)
 		refuse(c,
 		       "%.*s is the primary of server %.60s, and has to stay one of its addresses; "
 		       "to remove it, first promote another instance",

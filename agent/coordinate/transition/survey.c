@@ -311,7 +311,7 @@ static void ask_look(struct asked_server *a, struct slice cursor)
 			scratch_printf(&types, " %s ", redis_need_type(i));
 	if (a->facts.is_source && (types.n > 0 || s->lacks[NEED_ANY_KEY]))
 		server_conn_ask_words(a->conn, on_looked, a,
-				      RESP_WORDS(SLICE("EVAL"), slice_of(lua_survey_look),
+				      RESP_WORDS(SLICE("EVAL"), slice_of(lua_survey_scan),
 						 SLICE("0"), cursor,
 						 types.n > 0 ? scratch_slice(&types) : SLICE("")));
 	else server_conn_command(a->conn, on_stage_end, a, "PING");

@@ -59,7 +59,7 @@ static enum ctl_exit choose_target(struct promotion *p, const struct server_spec
 {
 	struct replica_spec target;
 	if (!copy_parse(text, &target)) return CTL_USAGE;
-	const bool is_copy = server_copy_index(s, &target.endpoint) >= 0;
+	const bool is_copy = server_instance_index(s, &target.endpoint) >= 0;
 	json_t *address = replica_address_json(&target.endpoint);
 	snprintf(p->wish.to, sizeof(p->wish.to), "%s", json_string_value(address));
 	json_decref(address);

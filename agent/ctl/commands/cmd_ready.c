@@ -122,7 +122,7 @@ static bool find_copy(const struct pool_view *v, const struct endpoint *at,
 	for (int r = 0; (out->ring = ring_at(v, r)) != NULL; r++) {
 		for (uint32_t i = 0; i < out->ring->server_count; i++) {
 			out->spec = &out->ring->servers[i];
-			if (server_copy_index(out->spec, at) >= 0) return true;
+			if (server_instance_index(out->spec, at) >= 0) return true;
 		}
 	}
 	return false;
@@ -188,8 +188,8 @@ static bool is_protected(const struct known_server *s, char *text)
 	uint32_t count = 0;
 	bool is = json_is_true(json_object_get(s->report, "protected"));
 	SAY(why, "%s", s->report != NULL ? out_string(s->report, "why") : "it has no replicas");
-	for (uint32_t i = 0; is && i < server_copy_count(s->spec); i++) {
-		const struct endpoint endpoint = server_copy_at(s->spec, i).endpoint;
+	for (uint32_t i = 0; is && i < server_instance_count(s->spec); i++) {
+		const struct endpoint endpoint = server_instance_at(s->spec, i).endpoint;
 		json_t *address = replica_address_json(&endpoint);
 		const char *role =
 		    out_string(reported_copy(s->report, json_string_value(address)), "role");

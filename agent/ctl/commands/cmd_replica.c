@@ -94,7 +94,7 @@ static enum ctl_exit add_plan(const struct replica_change *change, const struct 
 {
 	const struct pool_spec *pool = now->spec->pool;
 	for (uint32_t i = 0; i < pool->server_count; i++) {
-		if (server_copy_index(&pool->servers[i], &change->copy.endpoint) < 0) continue;
+		if (server_instance_index(&pool->servers[i], &change->copy.endpoint) < 0) continue;
 		ctl_say("%s: %s is an address of %s already", now->name, change->address,
 			pool->servers[i].ring_name);
 		return CTL_REFUSED;
@@ -152,7 +152,7 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 				 struct server_spec *s)
 {
 	const bool is_coordinated = pool_is_coordinated(now->spec->pool);
-	int index = server_copy_index(s, &change->copy.endpoint);
+	int index = server_instance_index(s, &change->copy.endpoint);
 	if (index < 0) {
 		ctl_say("%s: %s is not an address of %s", now->name, change->address,
 			change->server);

@@ -214,7 +214,7 @@ static void pool_of_copy(const struct pool_spec *store, uint32_t copy, struct po
 				   .server_count = store->server_count,
 				   .servers = xcalloc(store->server_count, sizeof(*out->servers)) };
 	for (uint32_t i = 0; i < store->server_count; i++) {
-		const struct replica_spec at = server_copy_at(&store->servers[i], copy);
+		const struct replica_spec at = server_instance_at(&store->servers[i], copy);
 		out->servers[i] = store->servers[i];
 		out->servers[i].endpoint = at.endpoint;
 		out->servers[i].replicas = (struct replica_list){ 0 };
@@ -268,7 +268,7 @@ enum ctl_exit dynomite_import_check_equal(const struct import *in)
 	struct racks racks;
 	struct spec *spec = import_parse(in);
 	if (spec == NULL) return CTL_REFUSED;
-	const uint32_t count = server_copy_count(spec->pool->servers);
+	const uint32_t count = server_instance_count(spec->pool->servers);
 	for (uint32_t i = 0; i < count; i++) {
 		pool_of_copy(spec->pool, i, &pools[i]);
 		list[i] = &pools[i];

@@ -192,7 +192,7 @@ static bool has_wanted_copies(const struct waiting *w)
 		if (v->next != NULL) is = pool_spec_server(v->next->pools, w->server);
 		if (is == NULL) is = pool_spec_server(view_pool(v), w->server);
 	}
-	const bool has = wanted != NULL && is != NULL && server_copies_equal(wanted, is) &&
+	const bool has = wanted != NULL && is != NULL && server_instances_equal(wanted, is) &&
 			 out_integer(v->status, "step") == v->state.step;
 	views_fini(&views);
 	return has;

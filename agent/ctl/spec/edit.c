@@ -651,8 +651,8 @@ static const char *server_name_at(const struct pool_spec *p, const char *address
 	const char *name = NULL;
 	if (!server_text_is_address(address, &wanted)) return NULL;
 	for (uint32_t i = 0; i < p->server_count; i++) {
-		for (uint32_t k = 0; k < server_copy_count(&p->servers[i]); k++) {
-			const struct replica_spec copy = server_copy_at(&p->servers[i], k);
+		for (uint32_t k = 0; k < server_instance_count(&p->servers[i]); k++) {
+			const struct replica_spec copy = server_instance_at(&p->servers[i], k);
 			if (endpoint_equal(&copy.endpoint, &wanted)) name = p->servers[i].ring_name;
 		}
 	}

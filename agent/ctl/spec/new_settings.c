@@ -14,8 +14,8 @@ enum { LOOKS_MAX = 200, ANSWER_MAX = 65536 };
 static bool has_address(const struct pool_spec *pool, const struct endpoint *address)
 {
 	for (uint32_t i = 0; i < pool->server_count; i++) {
-		for (uint32_t k = 0; k < server_copy_count(&pool->servers[i]); k++) {
-			const struct replica_spec copy = server_copy_at(&pool->servers[i], k);
+		for (uint32_t k = 0; k < server_instance_count(&pool->servers[i]); k++) {
+			const struct replica_spec copy = server_instance_at(&pool->servers[i], k);
 			if (endpoint_equal(&copy.endpoint, address)) return true;
 		}
 	}
@@ -36,8 +36,8 @@ struct compared {
 static uint32_t add_new(const struct pool_spec *from, const struct server_spec *server,
 			struct compared *all, uint32_t count)
 {
-	for (uint32_t k = 0; k < server_copy_count(server) && count < LOOKS_MAX; k++) {
-		const struct replica_spec copy = server_copy_at(server, k);
+	for (uint32_t k = 0; k < server_instance_count(server) && count < LOOKS_MAX; k++) {
+		const struct replica_spec copy = server_instance_at(server, k);
 		if (!has_address(from, &copy.endpoint))
 			all[count++] =
 			    (struct compared){ .server = server, .endpoint = copy.endpoint };
@@ -131,7 +131,7 @@ static void warn_of_sizes(const struct spec *spec, const struct compared *one,
 	 * worse than the pool's. If the server has replicas, we do not know which of its addresses
 	 * is the primary, so the warning leaves this rule out. */
 	if (spec->mode == MODE_STORAGE && !spec->moving.accept_worse &&
-	    server_copy_count(one->server) == 1)
+	    server_instance_count(one->server) == 1)
 		scratch_puts(&text, SLICE(". No key moves there before that is fixed, or "
 					  "moving.accept_worse is set"));
 	if (json_object_size(worse) > 0) warn(one, scratch_slice(&text));

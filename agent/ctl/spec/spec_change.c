@@ -500,7 +500,7 @@ static void draft_note_helm(const struct draft *d)
 	json_t *before = lasting_options((struct slice){ now->spec_node.data, now->spec_node.n });
 	json_t *after = lasting_options(scratch_slice(&d->text));
 	if (!json_equal(before, after))
-		out_note("note: " HELM_NOTE_FORMAT, now->spec->helm_release);
+		out_note("note: " HELM_WARNING_FORMAT, now->spec->helm_release);
 	json_decref(before);
 	json_decref(after);
 }

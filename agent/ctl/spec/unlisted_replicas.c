@@ -18,7 +18,7 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 /* `looks` are the instances of one server. */
 static bool check_server(const struct redis_query *looks, struct err_at *why_out)
 {
-	const uint32_t count = server_copy_count(looks->server);
+	const uint32_t count = server_instance_count(looks->server);
 	struct listed_instance *listed = xcalloc(count, sizeof(*listed));
 	struct replica_links *links = xcalloc(count, sizeof(*links));
 	for (uint32_t i = 0; i < count; i++) {
@@ -42,7 +42,7 @@ static bool check_servers(const struct pool_spec *pool, struct redis_query *look
 {
 	bool is_good = true;
 	if (count > 0) redis_query_all(pool, looks, count);
-	for (uint32_t i = 0; i < count && is_good; i += server_copy_count(looks[i].server))
+	for (uint32_t i = 0; i < count && is_good; i += server_instance_count(looks[i].server))
 		is_good = check_server(&looks[i], why_out);
 	for (uint32_t i = 0; i < count; i++) redis_query_fini(&looks[i]);
 	return is_good;
@@ -59,14 +59,14 @@ bool unlisted_replicas_check(const struct pool_spec *from, const struct pool_spe
 		if (!is_coordinated(to, s) ||
 		    (from != NULL && is_coordinated(from, pool_spec_server(from, s->ring_name))))
 			continue;
-		if (count + server_copy_count(s) > LOOKS_MAX) {
+		if (count + server_instance_count(s) > LOOKS_MAX) {
 			is_good = check_servers(to, looks, count, why_out);
 			count = 0;
 		}
-		for (uint32_t k = 0; k < server_copy_count(s); k++)
+		for (uint32_t k = 0; k < server_instance_count(s); k++)
 			looks[count++] =
 			    (struct redis_query){ .server = s,
-						  .endpoint = server_copy_at(s, k).endpoint };
+						  .endpoint = server_instance_at(s, k).endpoint };
 	}
 	is_good = is_good && check_servers(to, looks, count, why_out);
 	free(looks);

@@ -330,7 +330,7 @@ static void send_more(struct checkpoint_server *n)
 		run_script(n, CHECKPOINT_DROP, take_names(n, &n->to_drop), on_dropped);
 	} else if (n->chore->step == STEP_NOTE) {
 		n->has_work = false;
-		run_script(n, CHECKPOINT_NOTE, (struct redis_texts){ 0 }, on_noted);
+		run_script(n, CHECKPOINT_SAVED, (struct redis_texts){ 0 }, on_noted);
 	} else {
 		const struct redis_texts keys = take_names(n, &n->to_free);
 		mover_unlist_keys(n->node, keys);

@@ -166,11 +166,11 @@ static void copy_on_down(void *ctx, const char *why)
 static void connect_copies(struct events_server *n)
 {
 	static const struct server_conn_events conn_events = { NULL, copy_on_down };
-	n->events_copies = xcalloc(server_copy_count(n->node->spec), sizeof(*n->events_copies));
-	for (uint32_t i = 0; i < server_copy_count(n->node->spec); i++) {
+	n->events_copies = xcalloc(server_instance_count(n->node->spec), sizeof(*n->events_copies));
+	for (uint32_t i = 0; i < server_instance_count(n->node->spec); i++) {
 		struct events_copy *c = &n->events_copies[i];
 		const struct server_peer peer = { .endpoint =
-						      server_copy_at(n->node->spec, i).endpoint,
+						      server_instance_at(n->node->spec, i).endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = n->node->login,
 						  .timeout_ms = MOVER_TIMEOUT_MS,
@@ -184,9 +184,9 @@ static void connect_copies(struct events_server *n)
 static bool copies_turn(struct events_server *n, const struct wanted_flags *wanted)
 {
 	bool is_done = true;
-	if (server_copy_count(n->node->spec) == 1) return true;
+	if (server_instance_count(n->node->spec) == 1) return true;
 	if (n->events_copies == NULL) connect_copies(n);
-	for (uint32_t i = 0; i < server_copy_count(n->node->spec); i++) {
+	for (uint32_t i = 0; i < server_instance_count(n->node->spec); i++) {
 		struct events_copy *c = &n->events_copies[i];
 		if (!c->is_over) c->is_over = give(&c->events, c->conn, wanted);
 		if (c->is_over) server_conn_free(&c->conn);
@@ -197,7 +197,7 @@ static bool copies_turn(struct events_server *n, const struct wanted_flags *want
 
 static void close_copies(struct events_server *n)
 {
-	for (uint32_t i = 0; n->events_copies != NULL && i < server_copy_count(n->node->spec);
+	for (uint32_t i = 0; n->events_copies != NULL && i < server_instance_count(n->node->spec);
 	     i++) {
 		server_conn_free(&n->events_copies[i].conn);
 		mover_notes_fini(&n->events_copies[i].events.notes);

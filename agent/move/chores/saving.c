@@ -127,7 +127,7 @@ static void run_ask(struct saving_server *n, struct slice run)
 	struct scratch name = { 0 };
 	redis_import_put_run_name(&name, &im);
 	server_conn_ask_words(n->node->conn, run_on_answer, n,
-			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_note_run_id), SLICE("2"),
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_record_run_id), SLICE("2"),
 					 SLICE(REDIS_EPOCH_KEY), scratch_slice(&name),
 					 slice_of(im.mark), run));
 	n->save_asked = true;

@@ -513,9 +513,9 @@ static void replicas_add(const struct mark_node *primary)
 	const enum read_from reads = primary->pool->reads;
 	if (e->task != EPOCH_WRITE_AND_KILL && e->task != EPOCH_LABEL_AND_KILL) return;
 	if (reads != READS_NEAR && reads != READS_REPLICAS) return;
-	for (uint32_t i = 0; i < server_copy_count(primary->spec); i++) {
+	for (uint32_t i = 0; i < server_instance_count(primary->spec); i++) {
 		const struct server_peer peer = { .endpoint =
-						      server_copy_at(primary->spec, i).endpoint,
+						      server_instance_at(primary->spec, i).endpoint,
 						  .timeout_ms = REPLICA_TIMEOUT_MS };
 		if (!endpoint_equal(&peer.endpoint, &primary->endpoint))
 			node_connect(e, primary->pool, primary->spec, peer)->is_replica = true;
@@ -526,7 +526,7 @@ static uint32_t count_copies(const struct pool_spec *pool)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < pool->server_count; i++)
-		count += server_copy_count(&pool->servers[i]);
+		count += server_instance_count(&pool->servers[i]);
 	return count;
 }
 

@@ -107,7 +107,7 @@ static void ping(struct mover_node *n, uint64_t now_us)
 
 static uint64_t ack_bytes(const struct mover_node *n)
 {
-	return n->latency.wait_count * (server_copy_count(n->spec) - 1) * ACK_BYTES;
+	return n->latency.wait_count * (server_instance_count(n->spec) - 1) * ACK_BYTES;
 }
 
 static void count_on_answer(void *ctx, const struct server_answer *a)

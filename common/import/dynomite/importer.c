@@ -23,11 +23,11 @@ enum { SITE_EXTRA_MS = 200, REMOTE_EXTRA_MS = 5000 };
  * outage. */
 enum { WRITE_EXTRA_MS = 20000 };
 /* While a node hangs, requests queue on each connection to it. Two limits apply to that queue:
- * INFLIGHT_MAX to the number of requests, and UNHEARD_MAX to the bytes of asynchronous writes.
- * If each write has 128 bytes, the queue reaches both limits at the same time. */
+ * INFLIGHT_MAX to the number of requests, and ASYNC_MAX to the bytes of asynchronous writes. If
+ * each write has 128 bytes, the queue reaches both limits at the same time. */
 enum { INFLIGHT_MAX = 262144 };
-#define UNHEARD_MAX "32m"
-#define SPOOL	    "/var/spool/dynomite"
+#define ASYNC_MAX "32m"
+#define SPOOL	  "/var/spool/dynomite"
 
 static json_t *server_json(const char *name, const struct endpoint *at)
 {
@@ -102,7 +102,7 @@ static json_t *native_json(const struct dynomite_file *f, const struct dynomite_
 {
 	json_t *pools = json_object();
 	json_t *proxy =
-	    json_pack("{s:s, s:s}", "metrics", f->stats_listen.text, "unheard_max", UNHEARD_MAX);
+	    json_pack("{s:s, s:s}", "metrics", f->stats_listen.text, "unheard_max", ASYNC_MAX);
 	/* Use one thread, as Dynomite does, so that all replicas get this node's writes in the same
 	 * order. Several threads would each have their own connections, so their writes could reach
 	 * each replica in a different order. */

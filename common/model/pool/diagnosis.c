@@ -12,7 +12,7 @@
 struct patient {
 	const struct diagnosis_context *context;
 	const struct server_spec *server; /* NULL: not known, or the fault is the proxy's */
-	const json_t *copies;		  /* the instances in the server's report; may be NULL */
+	const json_t *instances;	  /* the instances in the server's report; may be NULL */
 	struct credentials login;
 	struct advice_names names;
 	bool is_redis, is_replicated, is_cluster, is_in_tree, has_dns;
@@ -172,10 +172,10 @@ static bool may_add_replica(const struct patient *p)
  * the coordinator has not reported on the server. */
 static void add_listed_replicas(const struct patient *p, json_t *out)
 {
-	for (uint32_t i = 0; p->is_replicated && i < server_copy_count(p->server); i++) {
+	for (uint32_t i = 0; p->is_replicated && i < server_instance_count(p->server); i++) {
 		struct scratch text = { 0 };
 		replica_spec_print(
-		    &(struct replica_spec){ .endpoint = server_copy_at(p->server, i).endpoint },
+		    &(struct replica_spec){ .endpoint = server_instance_at(p->server, i).endpoint },
 		    &text);
 		if (!slice_eq(scratch_slice(&text), slice_of(p->names.address)))
 			json_array_append_new(out, json_stringn(text.p, text.n));
@@ -188,15 +188,15 @@ static void add_listed_replicas(const struct patient *p, json_t *out)
 static json_t *slow_replicas(const struct patient *p)
 {
 	json_t *following = json_array(), *others = json_array();
-	const json_t *copy = NULL;
+	const json_t *instance = NULL;
 	size_t i = 0;
-	json_array_foreach (p->copies, i, copy) {
-		const char *role = text_in(copy, "role");
+	json_array_foreach (p->instances, i, instance) {
+		const char *role = text_in(instance, "role");
 		if (strcmp(role, "primary") == 0) continue;
 		json_array_append_new(strcmp(role, "away") == 0 ? others : following,
-				      json_string(text_in(copy, "address")));
+				      json_string(text_in(instance, "address")));
 	}
-	if (p->copies == NULL) add_listed_replicas(p, following);
+	if (p->instances == NULL) add_listed_replicas(p, following);
 	if (json_array_size(following) == 0) json_array_extend(following, others);
 	json_decref(others);
 	return following;
@@ -372,7 +372,8 @@ static struct patient patient_of(const struct diagnosis_context *context, const 
 	struct patient p = {
 		.context = context,
 		.server = ring != NULL ? pool_spec_server(ring, server) : NULL,
-		.copies = json_object_get(json_object_get(context->replicated, server), "copies"),
+		.instances =
+		    json_object_get(json_object_get(context->replicated, server), "copies"),
 		.names = { .pool = context->name, .server = server },
 		.is_redis = ring == NULL || ring->protocol == PROTOCOL_REDIS,
 		.is_in_tree = context->source == DIAGNOSIS_IN_TREE,
@@ -413,30 +414,30 @@ bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t
 {
 	const json_t *report = json_object_get(context->replicated, text_in(fault, "server"));
 	const char *seen_at = text_in(fault, "primary"), *primary = text_in(report, "primary");
-	const json_t *copy = NULL;
+	const json_t *instance = NULL;
 	size_t i = 0;
 	if (*primary == '\0' || strcmp(seen_at, primary) == 0) return false;
 	/* The fault was seen at an address other than the primary's. The fault is outdated only if
 	 * that address belongs to another instance in the report. Proxies give an IP address in a
 	 * fault. So if the report lists the instances by host name, no instance matches, and the
 	 * fault counts as current. */
-	json_array_foreach (json_object_get(report, "copies"), i, copy)
-		if (strcmp(text_in(copy, "address"), seen_at) == 0) return true;
+	json_array_foreach (json_object_get(report, "copies"), i, instance)
+		if (strcmp(text_in(instance, "address"), seen_at) == 0) return true;
 	return false;
 }
 
-json_t *diagnosis_of_copies(const struct diagnosis_context *context, const char *server)
+json_t *diagnosis_of_instances(const struct diagnosis_context *context, const char *server)
 {
 	struct patient p = patient_of(context, server);
-	const json_t *copy = NULL, *refusing = NULL;
+	const json_t *instance = NULL, *refusing = NULL;
 	bool is_login_good = false;
 	size_t i = 0;
 	if (*text_in(json_object_get(context->replicated, server), "primary") != '\0') return NULL;
-	json_array_foreach (p.copies, i, copy) {
+	json_array_foreach (p.instances, i, instance) {
 		is_login_good |=
-		    json_is_integer(json_object_get(json_object_get(copy, "data"), "keys"));
-		if (refusing == NULL && fault_quoted_in(text_in(copy, "problem")) != FAULT_NONE)
-			refusing = copy;
+		    json_is_integer(json_object_get(json_object_get(instance, "data"), "keys"));
+		if (refusing == NULL && fault_quoted_in(text_in(instance, "problem")) != FAULT_NONE)
+			refusing = instance;
 	}
 	if (refusing == NULL) return NULL;
 	const enum fault f = fault_quoted_in(text_in(refusing, "problem"));

@@ -48,6 +48,6 @@ bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t
 /* If the server has no primary, and one of its instances refuses the coordinator's commands,
  * returns advice. Otherwise returns NULL. If the server has no primary for another reason, the
  * coordinator's report already contains advice. */
-json_t *diagnosis_of_copies(const struct diagnosis_context *context, const char *server);
+json_t *diagnosis_of_instances(const struct diagnosis_context *context, const char *server);
 
 #endif

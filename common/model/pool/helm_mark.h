@@ -16,7 +16,7 @@
 enum { HELM_RELEASE_SIZE = 128 };
 
 /* A format for printf(). Its argument is the Helm release. */
-#define HELM_NOTE_FORMAT                                                                      \
+#define HELM_WARNING_FORMAT                                                                   \
 	"put a change of this pool into the values of the Helm release %s, or the next helm " \
 	"upgrade undoes it"
 

@@ -73,12 +73,12 @@ static json_t *line_with_pods(const char *text, const json_t *pods)
 	return line;
 }
 
-static void add_helm_note(const char *release, json_t *lines)
+static void add_helm_warning(const char *release, json_t *lines)
 {
 	for (size_t i = 0; i < json_array_size(lines); i++) {
 		const char *text = json_string_value(json_array_get(lines, i));
 		if (text == NULL || !advice_edits_spec(text)) continue;
-		json_array_insert_new(lines, i + 1, json_sprintf(HELM_NOTE_FORMAT, release));
+		json_array_insert_new(lines, i + 1, json_sprintf(HELM_WARNING_FORMAT, release));
 		return;
 	}
 }
@@ -86,7 +86,7 @@ static void add_helm_note(const char *release, json_t *lines)
 void origin_explain_lines(const json_t *doc, json_t *lines)
 {
 	const char *release = json_string_value(json_object_get(doc, "helm_release"));
-	if (release != NULL) add_helm_note(release, lines);
+	if (release != NULL) add_helm_warning(release, lines);
 	const json_t *pods = json_object_get(doc, "pods");
 	for (size_t i = 0; pods != NULL && i < json_array_size(lines); i++) {
 		const json_t *line = json_array_get(lines, i);

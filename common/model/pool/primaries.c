@@ -12,7 +12,7 @@ static bool take_text(const char *text, char *out, size_t size)
 	return true;
 }
 
-static bool take_process(const char *address, const json_t *process, struct copy_process *out)
+static bool take_process(const char *address, const json_t *process, struct instance_process *out)
 {
 	return take_text(address, out->address, sizeof(out->address)) &&
 	       take_text(json_string_value(process), out->process, sizeof(out->process));
@@ -53,7 +53,7 @@ static enum follower_state parse_state(const json_t *doc, const char *address)
 	return FOLLOWER_ACTIVE;
 }
 
-static void parse_traits(const json_t *doc, struct copy_traits *out)
+static void parse_traits(const json_t *doc, struct instance_traits *out)
 {
 	const uint64_t version = number_of(json_object_get(doc, "version"));
 	if (version == 0 || version > UINT32_MAX) return;
@@ -71,7 +71,7 @@ static void parse_traits(const json_t *doc, struct copy_traits *out)
 static void parse_proof(const json_t *doc, struct primary_record *out)
 {
 	const json_t *cutoff = json_object_get(doc, "cutoff"), *value;
-	char address[COPY_ADDRESS_SIZE];
+	char address[INSTANCE_ADDRESS_SIZE];
 	size_t i;
 	out->primary_since = number_of(json_object_get(doc, "primary_since"));
 	if (take_text(json_string_value(json_object_get(doc, "heir_of")), out->heir_of,
@@ -104,7 +104,7 @@ static const char *parse_record(const char *server, const json_t *doc, struct pr
 	const json_int_t intact_since = json_integer_value(json_object_get(doc, "intact_since"));
 	if (intact_since < 0 || intact_since > term) return "`intact_since` must be a past term";
 	out->intact_since = (uint64_t)intact_since;
-	out->is_doubted = json_is_true(json_object_get(doc, "doubted"));
+	out->is_unverified = json_is_true(json_object_get(doc, "doubted"));
 	if (!take_process(json_string_value(json_object_get(doc, "primary")),
 			  json_object_get(doc, "process"), &out->primary))
 		return "`primary` must be an address, and `process` a run_id";
@@ -114,10 +114,10 @@ static const char *parse_record(const char *server, const json_t *doc, struct pr
 	const char *address;
 	const json_t *process;
 	json_object_foreach (followers, address, process) {
-		struct copy_process copy = { 0 };
-		if (!take_process(address, process, &copy))
+		struct instance_process instance = { 0 };
+		if (!take_process(address, process, &instance))
 			return "`followers` must map addresses to run_ids";
-		primary_record_set_follower(out, &copy, parse_state(doc, address));
+		primary_record_set_follower(out, &instance, parse_state(doc, address));
 		if (strcmp(address, out->primary.address) == 0)
 			return "the primary is among the followers";
 	}
@@ -177,7 +177,7 @@ static void append_to(json_t *doc, const char *list, json_t *value)
 	json_array_append_new(json_object_get(doc, list), value);
 }
 
-static json_t *traits_to_json(const struct copy_traits *t)
+static json_t *traits_to_json(const struct instance_traits *t)
 {
 	return json_pack("{s:I, s:b, s:b, s:s, s:I, s:I}", "version", (json_int_t)t->version,
 			 "valkey", t->is_valkey, "persists", t->persists, "evicts",
@@ -223,7 +223,7 @@ static json_t *record_to_json(const struct primary_record *r)
 	    json_pack("{s:I, s:s, s:s, s:o, s:b, s:I}", "term", (json_int_t)r->term, "primary",
 		      r->primary.address, "process", r->primary.process, "followers", followers,
 		      "alone", r->alone, "intact_since", (json_int_t)r->intact_since);
-	if (r->is_doubted) json_object_set_new(doc, "doubted", json_true());
+	if (r->is_unverified) json_object_set_new(doc, "doubted", json_true());
 	print_proof(r, doc);
 	return doc;
 }
@@ -295,14 +295,14 @@ const struct follower_entry *primary_record_follower(const struct primary_record
 	return NULL;
 }
 
-void primary_record_set_follower(struct primary_record *r, const struct copy_process *copy,
+void primary_record_set_follower(struct primary_record *r, const struct instance_process *instance,
 				 enum follower_state state)
 {
-	const struct follower_entry *known = primary_record_follower(r, copy->address);
+	const struct follower_entry *known = primary_record_follower(r, instance->address);
 	struct follower_entry *f =
 	    &r->followers[known ? known - r->followers : r->follower_count++];
-	memcpy(f->address, copy->address, sizeof(f->address));
-	memcpy(f->process, copy->process, sizeof(f->process));
+	memcpy(f->address, instance->address, sizeof(f->address));
+	memcpy(f->process, instance->process, sizeof(f->process));
 	f->state = state;
 }
 

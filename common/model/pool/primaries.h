@@ -34,16 +34,16 @@ enum {
 	PRIMARIES_FORMAT = 1,
 	PRIMARIES_FOLLOWERS_MAX = 15,
 	PRIMARIES_GAPS_MAX = 4,
-	COPY_ADDRESS_SIZE = 272, /* "HOST:PORT" and a NUL */
-	COPY_PROCESS_SIZE = 41,	 /* the run_id of a Redis and a NUL */
-	COPY_SERVER_SIZE = 280,	 /* a server's name in the ring and a NUL */
-	COPY_TOKEN_SIZE = 33,
+	INSTANCE_ADDRESS_SIZE = 272, /* "HOST:PORT" and a NUL */
+	INSTANCE_PROCESS_SIZE = 41,  /* the run_id of a Redis and a NUL */
+	SERVER_NAME_SIZE = 280,	     /* a server's name in the ring and a NUL */
+	COORDINATOR_TOKEN_SIZE = 33,
 };
 
 /* One Redis process. A restart keeps the address, but changes `process`. */
-struct copy_process {
-	char address[COPY_ADDRESS_SIZE];
-	char process[COPY_PROCESS_SIZE];
+struct instance_process {
+	char address[INSTANCE_ADDRESS_SIZE];
+	char process[INSTANCE_PROCESS_SIZE];
 };
 
 /* A "position" says how new the data of an instance is. The position is read from two Redis keys on
@@ -70,8 +70,8 @@ enum follower_state {
 };
 
 struct follower_entry {
-	char address[COPY_ADDRESS_SIZE];
-	char process[COPY_PROCESS_SIZE];
+	char address[INSTANCE_ADDRESS_SIZE];
+	char process[INSTANCE_PROCESS_SIZE];
 	enum follower_state state; /* in JSON, each state is a list of addresses: "joining" ... */
 };
 
@@ -87,7 +87,7 @@ struct data_gap {
 enum eviction { EVICTS_NOTHING, EVICTS_EXPIRING_KEYS, EVICTS_ANY_KEY };
 
 /* The version of a Redis, and the settings that decide whether it can lose keys. */
-struct copy_traits {
+struct instance_traits {
 	uint32_t version; /* 1000 * major + minor; 0: the traits are not known */
 	bool is_valkey;
 	bool persists; /* it has `appendonly` or `save` */
@@ -97,31 +97,31 @@ struct copy_traits {
 };
 
 struct primary_record {
-	char server[COPY_SERVER_SIZE];
+	char server[SERVER_NAME_SIZE];
 	uint64_t term; /* starts at 1, and rises before each attempt to promote */
 	/* The latest term that began with a possible loss of acknowledged writes, as after a forced
 	 * promotion. All writes from that term on are intact. 0: there was no such term. */
 	uint64_t intact_since;
-	struct copy_process primary;
+	struct instance_process primary;
 	struct follower_entry followers[PRIMARIES_FOLLOWERS_MAX];
 	uint32_t follower_count;
 	bool alone; /* some acknowledged writes may be on the primary only */
 	/* The record may be out of date, for example after the tree was restored from a backup. The
 	 * coordinator does not act on such a record until all instances have answered. The JSON
 	 * member is "doubted", and is left out when false. */
-	bool is_doubted;
+	bool is_unverified;
 
 	uint64_t primary_since; /* the term in which `primary` became the primary; 0: not known */
 	/* These two fields are set after a planned promotion. `heir_of` is the run_id of the
 	 * previous primary. `heir_since` is the term in which that instance became the primary. The
 	 * new primary has every write that the previous primary executed from that term on. Both
 	 * fields are copied into the label. */
-	char heir_of[COPY_PROCESS_SIZE];
+	char heir_of[INSTANCE_PROCESS_SIZE];
 	uint64_t heir_since;
 	/* The primary's master_replid; "": not known. It identifies followers without a label. */
-	char history[COPY_PROCESS_SIZE];
+	char history[INSTANCE_PROCESS_SIZE];
 	/* The primary's traits. A replica can take over only if its traits are at least as good. */
-	struct copy_traits traits;
+	struct instance_traits traits;
 	/* A replica that was disconnected or removed gets no more writes, so its position stops
 	 * growing. `cutoff` is a position that is higher than the positions of all those replicas.
 	 * So an instance at or beyond `cutoff` has every write that those replicas have.
@@ -135,7 +135,7 @@ struct primary_record {
 	/* These instances have skipped writes or evicted keys. They need a full sync, even after a
 	 * restart.
 	 */
-	char damaged[PRIMARIES_FOLLOWERS_MAX + 1][COPY_ADDRESS_SIZE];
+	char damaged[PRIMARIES_FOLLOWERS_MAX + 1][INSTANCE_ADDRESS_SIZE];
 	uint32_t damaged_count;
 };
 
@@ -143,7 +143,8 @@ struct primaries {
 	uint32_t format;
 	uint64_t serial;
 	uint64_t forgotten_term; /* the highest term among the records that were removed */
-	char coordinator[COPY_TOKEN_SIZE]; /* a token that is new each time an agent is elected */
+	/* a token that is new each time an agent is elected */
+	char coordinator[COORDINATOR_TOKEN_SIZE];
 	struct primary_record *records;
 	uint32_t count;
 };
@@ -167,7 +168,7 @@ void primaries_fini(struct primaries *p);
 const struct follower_entry *primary_record_follower(const struct primary_record *r,
 						     const char *address);
 /* Add a follower, or change the one with this address. The record must not be full. */
-void primary_record_set_follower(struct primary_record *r, const struct copy_process *copy,
+void primary_record_set_follower(struct primary_record *r, const struct instance_process *instance,
 				 enum follower_state state);
 bool primary_record_is_damaged(const struct primary_record *r, const char *address);
 /* If the list is full, the oldest address is dropped. */

@@ -24,10 +24,10 @@ struct promotion_wish {
 	/* The run_id of the primary that is to be replaced. A failover may replace that primary
 	 * before the coordinator reads the request. The coordinator then does not promote a second
 	 * time. */
-	char process[COPY_PROCESS_SIZE];
+	char process[INSTANCE_PROCESS_SIZE];
 	/* The instance to promote. "" (null in JSON): the coordinator chooses. Once the outcome is
 	 * PROMOTION_DONE, this field holds the address of the new primary. */
-	char to[COPY_ADDRESS_SIZE];
+	char to[INSTANCE_ADDRESS_SIZE];
 	bool lose_writes; /* promote also when acknowledged writes may be lost */
 	enum promotion_outcome outcome;
 	char why[REPORT_WHY_SIZE]; /* the reason for PROMOTION_REFUSED; else "" (null in JSON) */

@@ -223,20 +223,20 @@ const char *replica_spec_parse(const char *text, struct replica_spec *out)
 	return NULL;
 }
 
-void replica_spec_print(const struct replica_spec *copy, struct scratch *out)
+void replica_spec_print(const struct replica_spec *instance, struct scratch *out)
 {
-	const struct endpoint *e = &copy->endpoint;
+	const struct endpoint *e = &instance->endpoint;
 	if (e->port == 0) scratch_printf(out, "%s", e->host);
 	else if (strchr(e->host, ':') != NULL) scratch_printf(out, "[%s]:%u", e->host, e->port);
 	else scratch_printf(out, "%s:%u", e->host, e->port);
-	if (copy->rack != NULL) scratch_printf(out, " %s", copy->rack);
+	if (instance->rack != NULL) scratch_printf(out, " %s", instance->rack);
 }
 
-void replica_spec_fini(struct replica_spec *copy)
+void replica_spec_fini(struct replica_spec *instance)
 {
-	endpoint_fini(&copy->endpoint);
-	free(copy->rack);
-	copy->rack = NULL;
+	endpoint_fini(&instance->endpoint);
+	free(instance->rack);
+	instance->rack = NULL;
 }
 
 static void replica_list_fini(void *field)
@@ -248,10 +248,10 @@ static void replica_list_fini(void *field)
 }
 
 /* The list takes ownership of the strings in `copy`. */
-static void replica_list_add(struct replica_list *list, struct replica_spec copy)
+static void replica_list_add(struct replica_list *list, struct replica_spec instance)
 {
 	list->items = xreallocarray(list->items, list->count + 1, sizeof(*list->items));
-	list->items[list->count++] = copy;
+	list->items[list->count++] = instance;
 }
 
 static bool replica_list_read(struct replica_list *list, const struct node *value, char *why,
@@ -259,10 +259,10 @@ static bool replica_list_read(struct replica_list *list, const struct node *valu
 {
 	struct replica_list read = { 0 };
 	for (const struct node *n = first_item(value); n != NULL; n = next_item(value, n)) {
-		struct replica_spec copy;
-		const char *fault = replica_spec_parse(scalar_text(n), &copy);
+		struct replica_spec instance;
+		const char *fault = replica_spec_parse(scalar_text(n), &instance);
 		if (fault == NULL) {
-			replica_list_add(&read, copy);
+			replica_list_add(&read, instance);
 			continue;
 		}
 		if (scalar_text(n)[0] != '\0')

@@ -52,8 +52,8 @@ const char *reads_name(unsigned reads);
  * what is wrong with the text. After success the caller frees *out with replica_spec_fini(). */
 const char *replica_spec_parse(const char *text, struct replica_spec *out);
 /* Append the replica in the syntax of replica_spec_parse(): "ADDRESS RACK", or just "ADDRESS". */
-void replica_spec_print(const struct replica_spec *copy, struct scratch *out);
-void replica_spec_fini(struct replica_spec *copy);
+void replica_spec_print(const struct replica_spec *instance, struct scratch *out);
+void replica_spec_fini(struct replica_spec *instance);
 
 /* Returns NULL, or what is wrong with this name of a rack. */
 const char *rack_name_fault(const char *name);

@@ -37,7 +37,7 @@ static json_t *data_to_json(const struct replica_data *d)
 			 "has_every_write", d->has_proof, "may_have_more", d->may_have_more);
 }
 
-static json_t *copy_to_json(const struct replica_report *c)
+static json_t *instance_to_json(const struct replica_report *c)
 {
 	return json_pack(
 	    "{s:o, s:o, s:s, s:o, s:o, s:o*, s:o*}", "address", text_or_null(c->address), "rack",
@@ -50,12 +50,12 @@ static json_t *copy_to_json(const struct replica_report *c)
 
 json_t *replica_set_report_to_json(const struct replica_set_report *r)
 {
-	json_t *copies = json_array();
-	for (uint32_t i = 0; i < r->copy_count; i++)
-		json_array_append_new(copies, copy_to_json(&r->copies[i]));
+	json_t *instances = json_array();
+	for (uint32_t i = 0; i < r->instance_count; i++)
+		json_array_append_new(instances, instance_to_json(&r->instances[i]));
 	return json_pack("{s:o, s:I, s:b, s:o, s:b, s:o, s:o*}", "primary",
 			 text_or_null(r->primary), "term", (json_int_t)r->term, "protected",
 			 r->is_protected, "why", text_or_null(r->why), "needs_operator",
-			 r->needs_operator, "copies", copies, "newest",
+			 r->needs_operator, "copies", instances, "newest",
 			 r->newest[0] ? text_or_null(r->newest) : NULL);
 }

@@ -25,7 +25,7 @@
 
 #include "common/model/pool/primaries.h"
 
-enum { REPLICA_REPORT_LAG_MS = 2000, REPORT_WHY_SIZE = 600, COPY_RACK_SIZE = 256 };
+enum { REPLICA_REPORT_LAG_MS = 2000, REPORT_WHY_SIZE = 600, INSTANCE_RACK_SIZE = 256 };
 
 enum replica_role {
 	REPLICA_ROLE_PRIMARY,
@@ -48,8 +48,8 @@ struct replica_data {
 };
 
 struct replica_report {
-	char address[COPY_ADDRESS_SIZE];
-	char rack[COPY_RACK_SIZE]; /* "" is null in JSON */
+	char address[INSTANCE_ADDRESS_SIZE];
+	char rack[INSTANCE_RACK_SIZE]; /* "" is null in JSON */
 	enum replica_role role;
 	int64_t lag_bytes;	       /* below 0: not known (null in JSON) */
 	char problem[REPORT_WHY_SIZE]; /* "" is null in JSON */
@@ -60,17 +60,17 @@ struct replica_report {
 };
 
 struct replica_set_report {
-	char primary[COPY_ADDRESS_SIZE]; /* "" (null in JSON): no instance takes writes now */
-	uint64_t term;			 /* 0: replication is not set up yet */
-	bool is_protected;		 /* a failure of the primary would lose no write */
+	char primary[INSTANCE_ADDRESS_SIZE]; /* "" (null in JSON): no instance takes writes now */
+	uint64_t term;			     /* 0: replication is not set up yet */
+	bool is_protected;		     /* a failure of the primary would lose no write */
 	/* Why the server is not protected, or has no primary. "" is null in JSON. */
 	char why[REPORT_WHY_SIZE];
 	/* There is no primary until an operator acts. `why` ends with the command to run. */
 	bool needs_operator;
 	/* the instance that `promote --lose-writes` would choose; "" is left out of the JSON */
-	char newest[COPY_ADDRESS_SIZE];
-	struct replica_report copies[PRIMARIES_FOLLOWERS_MAX + 1];
-	uint32_t copy_count;
+	char newest[INSTANCE_ADDRESS_SIZE];
+	struct replica_report instances[PRIMARIES_FOLLOWERS_MAX + 1];
+	uint32_t instance_count;
 };
 
 const char *replica_role_name(enum replica_role role);

@@ -78,31 +78,32 @@ const char *pool_replication_setting(const struct pool_spec *p)
 	return p->primary_racks.count > 0 ? "primary_racks" : NULL;
 }
 
-uint32_t server_copy_count(const struct server_spec *s)
+uint32_t server_instance_count(const struct server_spec *s)
 {
 	return 1 + s->replicas.count;
 }
 
-struct replica_spec server_copy_at(const struct server_spec *s, uint32_t index)
+struct replica_spec server_instance_at(const struct server_spec *s, uint32_t index)
 {
 	if (index > 0) return s->replicas.items[index - 1];
 	return (struct replica_spec){ s->endpoint, s->rack };
 }
 
-int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint)
+int server_instance_index(const struct server_spec *s, const struct endpoint *endpoint)
 {
-	for (uint32_t i = 0; i < server_copy_count(s); i++) {
-		const struct replica_spec copy = server_copy_at(s, i);
-		if (endpoint_equal(&copy.endpoint, endpoint)) return (int)i;
+	for (uint32_t i = 0; i < server_instance_count(s); i++) {
+		const struct replica_spec instance = server_instance_at(s, i);
+		if (endpoint_equal(&instance.endpoint, endpoint)) return (int)i;
 	}
 	return -1;
 }
 
-bool server_copies_equal(const struct server_spec *a, const struct server_spec *b)
+bool server_instances_equal(const struct server_spec *a, const struct server_spec *b)
 {
 	if (a->replicas.count != b->replicas.count) return false;
-	for (uint32_t i = 0; i < server_copy_count(a); i++) {
-		const struct replica_spec x = server_copy_at(a, i), y = server_copy_at(b, i);
+	for (uint32_t i = 0; i < server_instance_count(a); i++) {
+		const struct replica_spec x = server_instance_at(a, i),
+					  y = server_instance_at(b, i);
 		if (!endpoint_equal(&x.endpoint, &y.endpoint)) return false;
 		if (strcmp(x.rack ? x.rack : "", y.rack ? y.rack : "") != 0) return false;
 	}
@@ -111,9 +112,9 @@ bool server_copies_equal(const struct server_spec *a, const struct server_spec *
 
 bool servers_share_address(const struct server_spec *a, const struct server_spec *b)
 {
-	for (uint32_t i = 0; i < server_copy_count(a); i++) {
-		const struct replica_spec copy = server_copy_at(a, i);
-		if (server_copy_index(b, &copy.endpoint) >= 0) return true;
+	for (uint32_t i = 0; i < server_instance_count(a); i++) {
+		const struct replica_spec instance = server_instance_at(a, i);
+		if (server_instance_index(b, &instance.endpoint) >= 0) return true;
 	}
 	return false;
 }

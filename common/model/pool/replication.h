@@ -25,7 +25,7 @@
  * recognizes its own connections by this prefix, and keeps them. */
 #define COORDINATOR_CLIENT_PREFIX "twinring-coordinator"
 
-enum { COPIES_MAX = REPLICAS_MAX + 1 };
+enum { INSTANCES_MAX = REPLICAS_MAX + 1 };
 
 /* How long a slow command may block a primary before the coordinator replaces that primary. */
 enum { BUSY_PRIMARY_MS = 15000 };
@@ -74,13 +74,14 @@ bool server_moves_wait_for_replica(const struct pool_spec *p, const struct serve
  * can then use the pool. */
 const char *pool_replication_setting(const struct pool_spec *p);
 
-/* Iterate over all instances: for (i = 0; i < server_copy_count(s); i++) server_copy_at(s, i). */
-uint32_t server_copy_count(const struct server_spec *s);
-struct replica_spec server_copy_at(const struct server_spec *s, uint32_t index);
+/* Iterate over all instances: for (i = 0; i < server_instance_count(s); i++) server_instance_at(s,
+ * i). */
+uint32_t server_instance_count(const struct server_spec *s);
+struct replica_spec server_instance_at(const struct server_spec *s, uint32_t index);
 /* The index of the instance with this endpoint, or -1. */
-int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint);
+int server_instance_index(const struct server_spec *s, const struct endpoint *endpoint);
 /* True if both servers have the same instances in the same order, with the same racks. */
-bool server_copies_equal(const struct server_spec *a, const struct server_spec *b);
+bool server_instances_equal(const struct server_spec *a, const struct server_spec *b);
 /* True if an instance of `a` has the address of an instance of `b`. */
 bool servers_share_address(const struct server_spec *a, const struct server_spec *b);
 /* True if `a` and `b`, which come from the old and the new ring of `pool`, are the same Redis

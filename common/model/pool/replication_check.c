@@ -17,15 +17,15 @@ static const struct node *place_of(const struct node *pool, const char *key)
 #define REFUSE(key, format, ...) \
 	report_error(r, place_of(at, key), AT_KEY, "pool '%.60s'" format, p->name, ##__VA_ARGS__)
 
-struct owned_copy {
-	struct replica_spec copy;
+struct owned_instance {
+	struct replica_spec instance;
 	const struct server_spec *server;
 };
 
-static int owned_copy_cmp(const void *a, const void *b)
+static int owned_instance_cmp(const void *a, const void *b)
 {
-	const struct endpoint *x = &((const struct owned_copy *)a)->copy.endpoint;
-	const struct endpoint *y = &((const struct owned_copy *)b)->copy.endpoint;
+	const struct endpoint *x = &((const struct owned_instance *)a)->instance.endpoint;
+	const struct endpoint *y = &((const struct owned_instance *)b)->instance.endpoint;
 	if (x->port != y->port) return x->port < y->port ? -1 : 1;
 	return x->port == 0 ? strcmp(x->host, y->host) : strcasecmp(x->host, y->host);
 }
@@ -36,21 +36,22 @@ static int owned_copy_cmp(const void *a, const void *b)
 static void check_addresses(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	size_t count = 0;
-	for (uint32_t i = 0; i < p->server_count; i++) count += server_copy_count(&p->servers[i]);
-	struct owned_copy *all = xcalloc(count + 1, sizeof(*all));
+	for (uint32_t i = 0; i < p->server_count; i++)
+		count += server_instance_count(&p->servers[i]);
+	struct owned_instance *all = xcalloc(count + 1, sizeof(*all));
 	count = 0;
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		const struct server_spec *s = &p->servers[i];
-		for (uint32_t k = 0; s->ring_name != NULL && k < server_copy_count(s); k++)
-			all[count++] = (struct owned_copy){ server_copy_at(s, k), s };
+		for (uint32_t k = 0; s->ring_name != NULL && k < server_instance_count(s); k++)
+			all[count++] = (struct owned_instance){ server_instance_at(s, k), s };
 	}
-	qsort(all, count, sizeof(*all), owned_copy_cmp);
+	qsort(all, count, sizeof(*all), owned_instance_cmp);
 	for (size_t i = 1; i < count; i++) {
 		const struct server_spec *a = all[i - 1].server, *b = all[i].server;
-		if (owned_copy_cmp(&all[i - 1], &all[i]) != 0) continue;
+		if (owned_instance_cmp(&all[i - 1], &all[i]) != 0) continue;
 		if (a->replicas.count == 0 && b->replicas.count == 0) continue;
 		struct scratch address = { 0 };
-		replica_spec_print(&(struct replica_spec){ .endpoint = all[i].copy.endpoint },
+		replica_spec_print(&(struct replica_spec){ .endpoint = all[i].instance.endpoint },
 				   &address);
 		REFUSE("servers", " has the address %.*s twice: in server '%.40s'%s%.40s%s",
 		       (int)address.n, address.p, a->ring_name, a != b ? " and in '" : "",
@@ -62,8 +63,8 @@ static void check_addresses(const struct pool_spec *p, const struct node *at, st
 
 static bool has_unix_socket(const struct server_spec *s)
 {
-	for (uint32_t i = 0; i < server_copy_count(s); i++)
-		if (server_copy_at(s, i).endpoint.port == 0) return true;
+	for (uint32_t i = 0; i < server_instance_count(s); i++)
+		if (server_instance_at(s, i).endpoint.port == 0) return true;
 	return false;
 }
 

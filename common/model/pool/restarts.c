@@ -9,7 +9,7 @@ static json_int_t time_of(const json_t *restart)
 	return json_integer_value(json_object_get(restart, "at"));
 }
 
-void restarts_note(json_t *list, const char *pool, const char *server, const char *process)
+void restarts_record(json_t *list, const char *pool, const char *server, const char *process)
 {
 	if (json_array_size(list) == RESTARTS_MAX) json_array_remove(list, 0);
 	json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:I}", "pool", pool, "server",

@@ -20,7 +20,7 @@
 enum { RESTARTS_KEPT_MS = 600000 };
 
 /* Does nothing if `list` is NULL. */
-void restarts_note(json_t *list, const char *pool, const char *server, const char *process);
+void restarts_record(json_t *list, const char *pool, const char *server, const char *process);
 void restarts_drop_old(json_t *list, uint64_t wall_ms);
 /* Add each restarted server of `ring` to `servers`, as {SERVER: time of its latest restart}. `ring`
  * may be NULL. */

@@ -69,7 +69,7 @@ static json_t *site_majority(const struct rack_layout *l, uint32_t first, enum c
 			 add_site(l, first, json_array()));
 }
 
-static json_t *above_copies(const char *type, json_t *children)
+static json_t *above_replicas(const char *type, json_t *children)
 {
 	return json_pack("{s:s, s:b, s:o}", "type", type, "copies", true, "children", children);
 }
@@ -81,7 +81,7 @@ static json_t *majority_in_each_site(const struct rack_layout *l)
 		if (is_first_of_site(l, i))
 			json_array_append_new(sites,
 					      site_majority(l, i, CONSISTENCY_EACH_SAFE_QUORUM));
-	return above_copies("AllSyncRoute", sites);
+	return above_replicas("AllSyncRoute", sites);
 }
 
 static json_t *read_route(const struct rack_layout *l, enum consistency level)
@@ -97,7 +97,7 @@ static json_t *write_route(const struct rack_layout *l, enum consistency level)
 	if (level == CONSISTENCY_EACH_SAFE_QUORUM) return majority_in_each_site(l);
 	json_t *own_site = level == CONSISTENCY_ONE ? add_site(l, 0, json_array())
 						    : json_pack("[o]", site_majority(l, 0, level));
-	return above_copies("AllInitialRoute", add_other_sites(l, own_site));
+	return above_replicas("AllInitialRoute", add_other_sites(l, own_site));
 }
 
 json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
@@ -127,5 +127,5 @@ json_t *rack_route_of_forwarder(const struct rack_place *racks, uint32_t count, 
 				enum protocol protocol)
 {
 	const struct rack_layout layout = { racks, count, own, protocol == PROTOCOL_MEMCACHED };
-	return above_copies("AllFastestRoute", add_site(&layout, 0, json_array()));
+	return above_replicas("AllFastestRoute", add_site(&layout, 0, json_array()));
 }

@@ -62,9 +62,9 @@ const struct node *route_book_find(struct route_book *book, const char *name)
 	const json_t *written = json_object_get(book->json, name);
 	if (written == NULL) return NULL;
 	/* Errors are ignored, because the route was validated before it was stored as JSON. */
-	struct report unheard = { 0 };
-	struct node *route = node_from_json(written, &unheard);
-	report_fini(&unheard);
+	struct report ignored = { 0 };
+	struct node *route = node_from_json(written, &ignored);
+	report_fini(&ignored);
 	if (route == NULL) return NULL;
 	route->key = xstrdup(name);
 	add(book, route->key, route)->owned = route;

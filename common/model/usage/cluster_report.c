@@ -195,10 +195,10 @@ json_t *cluster_report_sum(const json_t *report)
 
 static bool has_replica(const json_t *shard)
 {
-	const json_t *copy = NULL;
+	const json_t *instance = NULL;
 	size_t i = 0;
-	json_array_foreach (json_object_get(shard, "copies"), i, copy)
-		if (strcmp(figure_text_of(copy, "role"), "replica") == 0) return true;
+	json_array_foreach (json_object_get(shard, "copies"), i, instance)
+		if (strcmp(figure_text_of(instance, "role"), "replica") == 0) return true;
 	return false;
 }
 

@@ -20,12 +20,12 @@ static const char *cache_state(const struct hot_read *hot)
 	const struct key_prefixes *prefixes = &hot->pool->local_cache.prefixes;
 	if (hot->pool->local_cache.memory_bytes == 0) return "off";
 	if (local_cache_covers(&hot->pool->local_cache, hot->key)) return "on";
-	for (uint32_t i = 0; hot->is_cut && i < prefixes->count; i++)
+	for (uint32_t i = 0; hot->is_truncated && i < prefixes->count; i++)
 		if (slice_begins(prefixes->items[i], hot->key)) return "on";
 	return "other_keys";
 }
 
-void hot_key_help_note(const struct hot_read *hot, json_t *entry)
+void hot_key_help_add_facts(const struct hot_read *hot, json_t *entry)
 {
 	if (!can_have_cache(hot)) return;
 	const bool is_redis = hot->pool->protocol == PROTOCOL_REDIS;

@@ -20,14 +20,14 @@ struct hot_read {
 	const struct pool_spec *pool;
 	enum diagnosis_source source;
 	struct slice key;
-	bool is_cut; /* `key` is truncated */
+	bool is_truncated; /* `key` is truncated */
 };
 
 /* `entry` is the key's entry in the report's list "hot". Add the facts that the advice needs:
  * "local_cache", "protocol" and "is_in_tree". Adds nothing if the pool cannot have a local
  * cache. */
-void hot_key_help_note(const struct hot_read *hot, json_t *entry);
-/* Returns the advice for an entry from hot_key_help_note(), as a new reference; or NULL. */
+void hot_key_help_add_facts(const struct hot_read *hot, json_t *entry);
+/* Returns the advice for an entry from hot_key_help_add_facts(), as a new reference; or NULL. */
 json_t *hot_key_help(const json_t *entry);
 
 #endif

@@ -6,7 +6,7 @@ void redis_checkpoint_put(struct scratch *out, enum redis_checkpoint_script scri
 			  const struct redis_import *im, const struct redis_texts *keys)
 {
 	static const char *const texts[] = { [CHECKPOINT_DROP] = lua_checkpoint_drop,
-					     [CHECKPOINT_NOTE] = lua_checkpoint_note,
+					     [CHECKPOINT_SAVED] = lua_checkpoint_saved,
 					     [CHECKPOINT_FREE] = lua_checkpoint_free };
 	redis_import_put_eval(out, texts[script], SLICE(REDIS_EPOCH_KEY), im, keys->count);
 	if (keys->count > 0) scratch_puts(out, keys->bytes);

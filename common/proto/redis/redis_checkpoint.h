@@ -61,9 +61,9 @@ static inline uint64_t redis_checkpoint_due_bytes(uint64_t limit_bytes)
 }
 
 enum redis_checkpoint_script {
-	CHECKPOINT_DROP, /* answers with those keys that the source does not have */
-	CHECKPOINT_NOTE, /* takes no keys */
-	CHECKPOINT_FREE, /* im->records_id is the new id */
+	CHECKPOINT_DROP,  /* answers with those keys that the source does not have */
+	CHECKPOINT_SAVED, /* takes no keys */
+	CHECKPOINT_FREE,  /* im->records_id is the new id */
 };
 
 void redis_checkpoint_put(struct scratch *out, enum redis_checkpoint_script script,

@@ -102,7 +102,7 @@ static json_t *hot_key_json(const struct pool_spec *pool, enum diagnosis_source 
 				noted_name_json(hot->server), "per_s", hot->per_s, "samples",
 				(int)hot->samples);
 	if (hot->is_mostly_read)
-		hot_key_help_note(&(struct hot_read){ pool, source, key, is_cut }, out);
+		hot_key_help_add_facts(&(struct hot_read){ pool, source, key, is_cut }, out);
 	return out;
 }
 

@@ -96,9 +96,9 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 {
 	struct put_back *b = f->owner;
 	struct worker *w = b->by.worker;
-	struct request *doubt = wait_request_in_doubt(req, a);
-	if (wait_request_may_come_late(doubt)) {
-		wait_request_await_late(w, req, doubt, *f);
+	struct request *sent = wait_request_in_doubt(req, a);
+	if (wait_request_may_come_late(sent)) {
+		wait_request_await_late(w, req, sent, *f);
 		return;
 	}
 	if (a->err == ERR_UNCONFIRMED && !b->primary_id)
@@ -112,8 +112,8 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 		w->waits.takes++; /* keeps the worker from exiting before the retry */
 		io_timer_set(&b->timer, PUT_BACK_US);
 	} else {
-		put_back_lose(b, doubt ? "the attempt to put it back was not confirmed"
-				       : "its server did not take it back");
+		put_back_lose(b, sent ? "the attempt to put it back was not confirmed"
+				      : "its server did not take it back");
 	}
 	wait_request_drop(w, req);
 }

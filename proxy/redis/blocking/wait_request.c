@@ -76,19 +76,19 @@ struct request *wait_request_in_doubt(const struct request *req, const struct an
 	return a->in_doubt && a->in_doubt->info == req->info ? a->in_doubt : NULL;
 }
 
-bool wait_request_may_come_late(const struct request *doubt)
+bool wait_request_may_come_late(const struct request *sent)
 {
 	const int both = REQ_QUEUED | REQ_EXPIRED;
-	return doubt && (doubt->flags & both) == both;
+	return sent && (sent->flags & both) == both;
 }
 
-void wait_request_await_late(struct worker *w, struct request *req, struct request *doubt,
+void wait_request_await_late(struct worker *w, struct request *req, struct request *sent,
 			     struct frame frame)
 {
-	doubt->wants_late = true;
-	doubt->bottom = frame;
-	doubt->top = &doubt->bottom;
-	if (doubt != req) request_drop(&w->core, req);
+	sent->wants_late = true;
+	sent->bottom = frame;
+	sent->top = &sent->bottom;
+	if (sent != req) request_drop(&w->core, req);
 }
 
 /* Finds the server with the name `server`. It compares pointers, not strings, because servers of

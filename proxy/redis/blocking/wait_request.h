@@ -44,11 +44,11 @@ void wait_request_drop(struct worker *w, struct request *req);
 struct request *wait_request_in_doubt(const struct request *req, const struct answer *a);
 /* True if the reply to `doubt` may still come: the request has timed out, but its connection is
  * open. `doubt` is a result of wait_request_in_doubt(), and may be NULL. */
-bool wait_request_may_come_late(const struct request *doubt);
+bool wait_request_may_come_late(const struct request *sent);
 /* Keep waiting for the reply to `doubt`, which has timed out. `frame` gets that reply, or an error
  * when the connection closes, and must call wait_request_drop(). The caller must not use `req`
  * afterwards. */
-void wait_request_await_late(struct worker *w, struct request *req, struct request *doubt,
+void wait_request_await_late(struct worker *w, struct request *req, struct request *sent,
 			     struct frame frame);
 
 /* Returns the server that has given the answer, or NULL. The pointer is valid as long as req->view

@@ -343,7 +343,8 @@ static void pop_on_late(struct frame *f, struct request *req, const struct answe
 
 /* Handle a pop that has failed, but may still have removed an element. The caller must not use
  * `pop` and `req` afterwards. */
-static void pop_on_doubt(struct waiter_request *pop, struct request *req, const struct answer *a)
+static void pop_on_unknown_outcome(struct waiter_request *pop, struct request *req,
+				   const struct answer *a)
 {
 	struct waiter *x = pop->waiter;
 	struct worker *w = x->sender.worker;
@@ -396,7 +397,7 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 	wait_line_mark_due(l);
 	req->key = l->key.name; /* during a transition, req->key may have been replaced by a copy */
 	if (wait_command_takes(x->command) && wait_request_in_doubt(req, a)) {
-		pop_on_doubt(pop, req, a);
+		pop_on_unknown_outcome(pop, req, a);
 		return;
 	}
 	if (a->err == ERR_CROSS_SLOT) {

@@ -206,7 +206,7 @@ static void feed_on_end(struct feed *f, const char *why)
 		dial_begin(&f->dial);
 		feed_dial(f);
 	} else if (d) {
-		dest_doubt_address(d);
+		dest_recheck_address(d);
 	}
 }
 

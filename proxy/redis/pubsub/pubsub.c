@@ -900,7 +900,7 @@ static void channel_note_loss(const struct channel *ch)
 static void feed_lose_channel(const struct feed *f, struct channel *ch)
 {
 	struct dest *d = feed_dest(f);
-	if (d) dest_doubt_role(d);
+	if (d) dest_recheck_role(d);
 	if (!ch || ch->home != f->server_id) return;
 	ch->is_astray = true;
 	channel_note_loss(ch);

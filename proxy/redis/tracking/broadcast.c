@@ -4,8 +4,8 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/clients/select.h"
+#include "proxy/redis/tracking/invalidations.h"
 #include "proxy/redis/tracking/key_servers.h"
-#include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
 #include "proxy/shared/write_stamps.h"
@@ -113,9 +113,10 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 	/* With NOLOOP, the client is not told of its own write. But a replica's report is always
 	 * passed on. After the write, the application may have read the old value from the lagging
 	 * replica on another connection, and cached it. */
-	const struct server_copy *copy = b->link.dest->server->copy;
-	if ((copy && copy->is_replica) || !own_writes_check(t, &b->link, key, to->database.n))
-		notice_key(t, name, NOTICE_REPORTED);
+	const struct server_copy *instance = b->link.dest->server->copy;
+	if ((instance && instance->is_replica) ||
+	    !own_writes_check(t, &b->link, key, to->database.n))
+		invalidate_key(t, name, INVALIDATION_REPORTED);
 }
 
 /* Passes a report on to a client that listens because of a script. If key.p is NULL, any key may
@@ -126,13 +127,14 @@ static void tell_after_script(struct listening *to, struct slice key)
 	const struct redis_user *user = t->client->session.user;
 	const bool may_have_result = to->script_generation == t->generation;
 	if (!may_have_result || !key.p || to->reports_left-- == 0) {
-		if (may_have_result) read_keys_invalidate_all(t, NOTICE_REPORTED);
+		if (may_have_result) read_keys_invalidate_all(t, INVALIDATION_REPORTED);
 		listening_free(to);
 		return;
 	}
 	if (!slice_begins(key, to->database)) return;
 	const struct slice name = key_behind(key, to->database.n);
-	if (!user || redis_user_may_use_key(user, name)) notice_key(t, name, NOTICE_REPORTED);
+	if (!user || redis_user_may_use_key(user, name))
+		invalidate_key(t, name, INVALIDATION_REPORTED);
 }
 
 static void on_change(struct report_link *l, struct slice key)
@@ -144,7 +146,7 @@ static void on_change(struct report_link *l, struct slice key)
 	LIST_FOREACH_SAFE (to, &b->listenings, by_link, next) {
 		if (to->script_generation) tell_after_script(to, key);
 		else if (key.p) tell_key(b, to, key);
-		else notice_all(to->owner, NOTICE_REPORTED);
+		else invalidate_all(to->owner, INVALIDATION_REPORTED);
 	}
 }
 
@@ -189,7 +191,7 @@ static void on_loss(struct report_link *l)
 			tell_after_script(to, (struct slice){ 0 });
 			continue;
 		}
-		notice_all(to->owner, NOTICE_REPORTED);
+		invalidate_all(to->owner, INVALIDATION_REPORTED);
 		begin_gap(b, to);
 	}
 }
@@ -208,7 +210,7 @@ static void on_tick(int fd, short what, void *owner)
 	if (!ends_gap && b->replies == before) return;
 	outdate_local_cache(b, (struct slice){ 0 });
 	LIST_FOREACH (to, &b->listenings, by_link) {
-		if (to->has_gap) notice_all(to->owner, NOTICE_REPORTED);
+		if (to->has_gap) invalidate_all(to->owner, INVALIDATION_REPORTED);
 		to->has_gap &= !ends_gap;
 	}
 }
@@ -298,12 +300,12 @@ static void visit_server(struct dest *d, void *ctx)
 	if (!is_complete(b)) begin_gap(b, l);
 }
 
-static void visit_copies(struct dest *d, void *ctx)
+static void visit_instances(struct dest *d, void *ctx)
 {
-	const struct server_copy *copy = d->server->copy;
+	const struct server_copy *instance = d->server->copy;
 	visit_server(d, ctx);
-	for (uint32_t i = 0; copy && i < copy->replica_count; i++)
-		visit_server(d->core->view->dests[copy->replica_dest_base + i], ctx);
+	for (uint32_t i = 0; instance && i < instance->replica_count; i++)
+		visit_server(d->core->view->dests[instance->replica_dest_base + i], ctx);
 }
 
 static void visit_database(const struct client_conn *c, const struct route *entry,
@@ -311,7 +313,7 @@ static void visit_database(const struct client_conn *c, const struct route *entr
 {
 	struct broadcast_walk *walk = ctx;
 	walk->database = prefix;
-	key_servers_each(c->worker->core.view, entry, visit_copies, walk);
+	key_servers_each(c->worker->core.view, entry, visit_instances, walk);
 }
 
 bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes)
@@ -338,7 +340,7 @@ void broadcast_join(struct tracking *t)
 	client_each_database(t->client, visit_database, &walk);
 	/* If the client's links have changed, invalidate everything. The client will miss any
 	 * reports that are still in flight on a link that it has left. */
-	if (before != 0 && before != sum_of_links(t)) notice_all(t, NOTICE_REPORTED);
+	if (before != 0 && before != sum_of_links(t)) invalidate_all(t, INVALIDATION_REPORTED);
 }
 
 bool broadcast_prepare_for_script(struct dest *d)

@@ -3,8 +3,8 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/redis/tracking/broadcast.h"
+#include "proxy/redis/tracking/invalidations.h"
 #include "proxy/redis/tracking/key_servers.h"
-#include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
 #include "proxy/session/replies.h"
@@ -42,8 +42,8 @@ static struct report_link *reporting_link(const struct tracking *t, const struct
 	if (key_servers_find(w->core.view, entry, key, dests) != 1) return NULL;
 	if (!t->mode.is_broadcast)
 		return read_keys_has(t, key, false) ? trackers_link(&w->trackers, dests[0]) : NULL;
-	const struct server_copy *copy = dests[0]->server->copy;
-	if ((copy && copy->replica_count > 0) ||
+	const struct server_copy *instance = dests[0]->server->copy;
+	if ((instance && instance->replica_count > 0) ||
 	    !key_prefixes_match(&t->prefixes, key_behind(key, t->client->session.prefix_bytes)))
 		return NULL;
 	return broadcast_link_to(t, dests[0]);
@@ -110,7 +110,7 @@ bool foreseen_writes_begin(struct tracking *t, const struct command *cmd)
 	f->prefix_bytes = t->client->session.prefix_bytes;
 	scratch_clear(&f->key);
 	scratch_puts(&f->key, command_key(cmd, 0));
-	own_writes_note_state(t, command_key(cmd, 0), f->state);
+	own_writes_record_state(t, command_key(cmd, 0), f->state);
 	tracking_mark_due(t);
 	return true;
 }
@@ -120,7 +120,8 @@ static void invalidate(struct tracking *t)
 	const struct slice key = scratch_slice(&t->foresight.key);
 	own_writes_forget(t, key);
 	if (t->mode.is_on)
-		notice_key(t, key_behind(key, t->foresight.prefix_bytes), NOTICE_REPORTED);
+		invalidate_key(t, key_behind(key, t->foresight.prefix_bytes),
+			       INVALIDATION_REPORTED);
 }
 
 static void on_reply(struct frame *f, struct request *req, const struct answer *a)

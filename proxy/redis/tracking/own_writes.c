@@ -4,7 +4,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
-#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/invalidations.h"
 #include "proxy/session/replies.h"
 
 enum {
@@ -100,7 +100,7 @@ static struct own_write *add(struct tracking *t, struct slice key, uint64_t valu
 	return w;
 }
 
-bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
+bool own_writes_record(struct tracking *t, const struct command *cmd, uint32_t i)
 {
 	struct slice value;
 	if (!find_value(cmd, i, &value)) return false;
@@ -108,7 +108,7 @@ bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
 	return true;
 }
 
-void own_writes_note_state(struct tracking *t, struct slice key, uint64_t state)
+void own_writes_record_state(struct tracking *t, struct slice key, uint64_t state)
 {
 	add(t, key, state)->is_state = true;
 }
@@ -125,7 +125,8 @@ static void on_value(void *ctx, const struct server_answer *a)
 	const bool is_own = !a->why && !resp_is_error(a->bytes) &&
 			    own_writes_digest(resp_text(a->bytes)) == check->value;
 	if (t && t->mode.is_on && !is_own)
-		notice_key(t, (struct slice){ check->key, check->key_bytes }, NOTICE_REPORTED);
+		invalidate_key(t, (struct slice){ check->key, check->key_bytes },
+			       INVALIDATION_REPORTED);
 	free(check);
 	if (t && --t->open_checks == 0 && t->is_waiting) client_look_again(t->client);
 }

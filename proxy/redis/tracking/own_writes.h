@@ -17,10 +17,10 @@
 
 /* Remember the value that `cmd` writes to the key with index `i` among its keys. Returns false if
  * that value is not known. */
-bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i);
+bool own_writes_record(struct tracking *t, const struct command *cmd, uint32_t i);
 /* Remember a write whose result is predicted. `state` is the hash of what foresee_write.lua should
  * return for the key after the write. */
-void own_writes_note_state(struct tracking *t, struct slice key, uint64_t state);
+void own_writes_record_state(struct tracking *t, struct slice key, uint64_t state);
 /* Returns the hash of a value. If text.p is NULL, which stands for a missing key, the hash is 0. No
  * other hash is 0. */
 uint64_t own_writes_digest(struct slice text);

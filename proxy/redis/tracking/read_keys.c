@@ -99,29 +99,30 @@ static void drop(struct read_key *k)
 static void invalidate(struct read_key *k)
 {
 	if (is_cached(k))
-		notice_key(k->owner, key_behind(name_of(k), k->prefix_bytes), NOTICE_REPORTED);
+		invalidate_key(k->owner, key_behind(name_of(k), k->prefix_bytes),
+			       INVALIDATION_REPORTED);
 	drop(k);
 }
 
-void read_keys_invalidate(struct tracking *t, uint64_t since_us, enum notice_cause cause)
+void read_keys_invalidate(struct tracking *t, uint64_t since_us, enum invalidation_cause cause)
 {
 	for (struct read_key *k;
 	     (k = TAILQ_LAST(&t->cached, cached_keys)) && k->read_us >= since_us;) {
-		notice_key(t, key_behind(name_of(k), k->prefix_bytes), cause);
+		invalidate_key(t, key_behind(name_of(k), k->prefix_bytes), cause);
 		set_uncached(k);
 	}
 }
 
-void read_keys_invalidate_all(struct tracking *t, enum notice_cause cause)
+void read_keys_invalidate_all(struct tracking *t, enum invalidation_cause cause)
 {
 	read_keys_invalidate(t, 0, cause);
-	notice_all(t, cause);
+	invalidate_all(t, cause);
 }
 
-void read_keys_on_flush(struct tracking *t, enum notice_cause cause)
+void read_keys_on_flush(struct tracking *t, enum invalidation_cause cause)
 {
-	read_keys_invalidate(t, notices_open_since_us(t), cause);
-	notice_all(t, cause);
+	read_keys_invalidate(t, invalidations_open_since_us(t), cause);
+	invalidate_all(t, cause);
 }
 
 static void on_event(struct tracked_key *tracked, enum track_event event)
@@ -144,7 +145,7 @@ static void on_event(struct tracked_key *tracked, enum track_event event)
 		invalidate(k);
 		return;
 	}
-	if (k->generation == t->generation) read_keys_on_flush(t, NOTICE_REPORTED);
+	if (k->generation == t->generation) read_keys_on_flush(t, INVALIDATION_REPORTED);
 	drop(k);
 }
 
@@ -217,7 +218,8 @@ void read_keys_on_read(struct tracking *t, struct slice key, bool by_script)
 {
 	struct read_key *k = find(t, key);
 	if (!k || !is_tracked(k)) {
-		notice_key(t, key_behind(key, t->client->session.prefix_bytes), NOTICE_OF_COMMAND);
+		invalidate_key(t, key_behind(key, t->client->session.prefix_bytes),
+			       INVALIDATION_OF_COMMAND);
 		if (k) drop(k);
 		return;
 	}

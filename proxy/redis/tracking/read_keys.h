@@ -17,7 +17,7 @@
 #ifndef TWINRING_PROXY_REDIS_TRACKING_READ_KEYS_H
 #define TWINRING_PROXY_REDIS_TRACKING_READ_KEYS_H
 
-#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/invalidations.h"
 
 /* Whether servers have been asked to track a key, and have not answered yet. */
 enum key_question { QUESTION_NONE, QUESTION_OPEN, QUESTION_NEW /* this call has asked */ };
@@ -39,12 +39,12 @@ void read_keys_forget(struct tracking *t, struct slice key);
 /* The next three functions only queue invalidations, so any callback may call them.
  * read_keys_invalidate() invalidates, by name, the keys that the client has read at `since_us` or
  * later. */
-void read_keys_invalidate(struct tracking *t, uint64_t since_us, enum notice_cause cause);
+void read_keys_invalidate(struct tracking *t, uint64_t since_us, enum invalidation_cause cause);
 /* Invalidates each key by name, and then all keys at once. */
-void read_keys_invalidate_all(struct tracking *t, enum notice_cause cause);
+void read_keys_invalidate_all(struct tracking *t, enum invalidation_cause cause);
 /* Call it for FLUSHDB or FLUSHALL. Invalidates all keys at once, as Redis does. In addition, each
  * key whose reply is still in flight is invalidated by name. */
-void read_keys_on_flush(struct tracking *t, enum notice_cause cause);
+void read_keys_on_flush(struct tracking *t, enum invalidation_cause cause);
 /* Call it when the worker has a new configuration (snapshot), while the old one still exists.
  * Invalidates the keys whose server has changed. */
 void read_keys_adopt(struct tracking *t);

@@ -13,7 +13,8 @@ static void invalidate_in_database(const struct client_conn *c, const struct rou
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		const struct slice key = command_key(cmd, i);
 		if (slice_begins(key, prefix))
-			notice_key(tracking_of(c), key_behind(key, prefix.n), NOTICE_REPORTED);
+			invalidate_key(tracking_of(c), key_behind(key, prefix.n),
+				       INVALIDATION_REPORTED);
 	}
 }
 
@@ -29,15 +30,15 @@ static void on_answer(struct core *core, uint32_t client, const struct server_po
 	if (resp_next_command(&w->tracking->parser, &pool->limits, &command, &cmd) &&
 	    cmd.key_count > 0)
 		client_each_database(t->client, invalidate_in_database, &cmd);
-	else read_keys_invalidate_all(t, NOTICE_REPORTED);
+	else read_keys_invalidate_all(t, INVALIDATION_REPORTED);
 }
 
 void replica_answers_watch(const struct tracking *t)
 {
-	replica_readers_note_tracking(&t->client->worker->core, t->id, on_answer);
+	replica_readers_record_tracking(&t->client->worker->core, t->id, on_answer);
 }
 
 void replica_answers_ignore(const struct tracking *t)
 {
-	replica_readers_note_tracking(&t->client->worker->core, t->id, NULL);
+	replica_readers_record_tracking(&t->client->worker->core, t->id, NULL);
 }

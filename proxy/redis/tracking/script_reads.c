@@ -61,5 +61,5 @@ void script_reads_begin(struct tracking *t, const struct route *entry, const str
 	const uint32_t count = key_servers_find(w->core.view, entry, command_key(cmd, 0), dests);
 	bool is_heard = count > 0;
 	for (uint32_t i = 0; i < count; i++) is_heard &= broadcast_join_for_script(t, dests[i]);
-	if (!is_heard) read_keys_invalidate_all(t, NOTICE_OF_COMMAND);
+	if (!is_heard) read_keys_invalidate_all(t, INVALIDATION_OF_COMMAND);
 }

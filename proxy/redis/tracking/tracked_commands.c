@@ -3,7 +3,7 @@
 #include "common/proto/redis/resp_effects.h"
 #include "proxy/redis/server_database.h"
 #include "proxy/redis/tracking/foreseen_writes.h"
-#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/invalidations.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
 #include "proxy/redis/tracking/replica_answers.h"
@@ -91,7 +91,7 @@ static void find_wait(struct command_walk *walk, const struct command *cmd)
 		wait_until(walk, read_keys_awaited_until(t, command_key(cmd, i)));
 	if (count > 0 && tracking_now(t) < t->script_due_us &&
 	    script_reads_prepare(t, walk->entry, cmd))
-		wait_until(walk, tracking_now(t) + TRACKING_LOOK_AGAIN_US);
+		wait_until(walk, tracking_now(t) + TRACKING_RECHECK_US);
 }
 
 /* True if the client may have `key` in its cache.
@@ -122,13 +122,13 @@ static void invalidate_written(struct tracking *t, const struct command *cmd, ui
 	const bool may_skip =
 	    t->mode.skips_own && !t->client->session.in_transaction && !t->has_changed_database;
 	if (!may_have_cached(t, cmd, key) ||
-	    (may_skip && (own_writes_note(t, cmd, i) || foreseen_writes_begin(t, cmd))))
+	    (may_skip && (own_writes_record(t, cmd, i) || foreseen_writes_begin(t, cmd))))
 		return;
 	own_writes_forget(t, key);
 	/* For a blocking command, send the invalidation when the wait ends. Keep tracking the key
 	 * until then, because other clients may change it during the wait. */
 	const bool waits = cmd->info->local == LOCAL_WAIT;
-	notice_key(t, name, waits ? NOTICE_OF_WAIT : NOTICE_OF_COMMAND);
+	invalidate_key(t, name, waits ? INVALIDATION_OF_WAIT : INVALIDATION_OF_COMMAND);
 	if (!waits) read_keys_forget(t, key);
 }
 
@@ -148,7 +148,7 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	if (info->route == OP_REFUSED || (cmd->key_count == 0 && !flushes)) return;
 	t->used_us = tracking_now(t);
 	t->knows_whole_keys |= t->client->session.prefix_bytes == 0;
-	if (flushes) read_keys_on_flush(t, NOTICE_OF_COMMAND);
+	if (flushes) read_keys_on_flush(t, INVALIDATION_OF_COMMAND);
 	const uint32_t tracked = tracked_count(walk, cmd);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		if (may_read(cmd)) own_writes_forget(t, command_key(cmd, i));
@@ -157,9 +157,9 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 		 * reply. If the client cached the reply, it would not hear of later changes. The
 		 * proxy therefore invalidates the key right after the reply. */
 		if (i < tracked && info->id == RESP_XREAD_BLOCK)
-			notice_key(t,
-				   key_behind(command_key(cmd, i), t->client->session.prefix_bytes),
-				   NOTICE_OF_WAIT);
+			invalidate_key(
+			    t, key_behind(command_key(cmd, i), t->client->session.prefix_bytes),
+			    INVALIDATION_OF_WAIT);
 		else if (i < tracked)
 			read_keys_on_read(t, command_key(cmd, i), resp_runs_script(info));
 		if (info->access == OP_WRITE && info->id != RESP_XREAD_BLOCK)
@@ -216,7 +216,7 @@ bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 	struct command_walk walk = { .owner = t, .entry = entry };
 	if (!t->mode.is_on || !entry) return false;
 	foreseen_writes_watch_reply(t);
-	notices_place(t);
+	invalidations_place(t);
 	if (c->session.in_transaction && cmd->info->id != RESP_EXEC) {
 		t->has_chosen &= cmd->info->id != RESP_DISCARD;
 		return false;

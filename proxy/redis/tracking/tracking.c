@@ -4,8 +4,8 @@
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/tracking/broadcast.h"
 #include "proxy/redis/tracking/foreseen_writes.h"
+#include "proxy/redis/tracking/invalidations.h"
 #include "proxy/redis/tracking/key_servers.h"
-#include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
 #include "proxy/redis/tracking/redirect.h"
@@ -65,7 +65,7 @@ bool tracking_must_wait(struct client_conn *c, const struct command *cmd)
 	if (t->links_due_us == 0)
 		t->links_due_us = tracking_now(t) + report_link_wait_us(entry->pool);
 	waits &= tracking_now(t) < t->links_due_us;
-	if (waits) io_timer_set(&t->wake, TRACKING_LOOK_AGAIN_US);
+	if (waits) io_timer_set(&t->wake, TRACKING_RECHECK_US);
 	return waits || t->check == CHECK_ASKED;
 }
 
@@ -80,8 +80,8 @@ static bool has_unknown_keys(const struct tracking *t)
 
 static void invalidate_reads(struct tracking *t, uint64_t since_us)
 {
-	if (has_unknown_keys(t)) read_keys_invalidate_all(t, NOTICE_REPORTED);
-	else read_keys_invalidate(t, since_us, NOTICE_REPORTED);
+	if (has_unknown_keys(t)) read_keys_invalidate_all(t, INVALIDATION_REPORTED);
+	else read_keys_invalidate(t, since_us, INVALIDATION_REPORTED);
 }
 
 /* Called when a read has failed, and `on_error: miss` turns the failure into a miss. The client
@@ -90,7 +90,7 @@ static void invalidate_reads(struct tracking *t, uint64_t since_us)
 static void on_failure_as_miss(struct core *core, uint32_t client)
 {
 	struct tracking *t = tracking_find(worker_of(core), client);
-	if (t && t->mode.is_on) invalidate_reads(t, notices_open_since_us(t));
+	if (t && t->mode.is_on) invalidate_reads(t, invalidations_open_since_us(t));
 }
 
 void tracking_on_failed_write(struct client_conn *c)
@@ -141,7 +141,7 @@ void tracking_switch_off(struct client_conn *c)
 	tracking_count_at(t, NULL);
 	t->mode = (struct tracking_mode){ 0 };
 	t->has_chosen = t->must_tell_broken = false;
-	t->placed_bytes = t->notices.n = t->after_wait.n = 0;
+	t->placed_bytes = t->invalidations.n = t->after_wait.n = 0;
 }
 
 static void answer_tracking(struct local_reply *a, struct tracking *t, const struct route *entry)
@@ -233,7 +233,8 @@ void tracking_end(struct client_conn *c)
 	if (!t) return;
 	/* With REDIRECT, the cache belongs to the target client, which may not notice that this
 	 * connection has closed. So tell the target to invalidate everything. */
-	if (t->mode.redirect && (forget_keys(t) || t->notices.n > 0)) redirect_send(t, ALL_KEYS);
+	if (t->mode.redirect && (forget_keys(t) || t->invalidations.n > 0))
+		redirect_send(t, ALL_KEYS);
 	tracking_switch_off(c);
 	tracking_free(t);
 }
@@ -294,7 +295,7 @@ void tracking_end_turn(struct worker *w)
 {
 	struct tracking *t = NULL;
 	LIST_FOREACH (t, &w->tracking->due, due) foreseen_writes_watch_reply(t);
-	notices_send(w);
+	invalidations_send(w);
 }
 
 void tracking_close(struct worker *w)

@@ -47,7 +47,7 @@ void tracking_free(struct tracking *t)
 	if (t->is_due) LIST_REMOVE(t, due);
 	t->client->tracking = NULL;
 	io_timer_stop(&t->wake);
-	scratch_fini(&t->notices);
+	scratch_fini(&t->invalidations);
 	scratch_fini(&t->after_wait);
 	scratch_fini(&t->redirected);
 	scratch_fini(&t->foresight.key);

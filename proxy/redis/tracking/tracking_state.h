@@ -15,12 +15,12 @@
 
 #include "proxy/redis/tracking/key_servers.h"
 
-/* A notice normally waits for the replies to the client's earlier commands (notices.h). If those
- * replies are slow, the proxy also sends a copy of the notice ahead of them, once in each
+/* A notice normally waits for the replies to the client's earlier commands (invalidations.h). If
+ * those replies are slow, the proxy also sends a copy of the notice ahead of them, once in each
  * TRACKING_TICK_US. Lost links are checked at the same interval. */
 enum { TRACKING_TICK_US = 250000 };
 /* While a command waits for links to open, the proxy checks them at this interval. */
-enum { TRACKING_LOOK_AGAIN_US = 2000 };
+enum { TRACKING_RECHECK_US = 2000 };
 
 enum redirect_check { CHECK_NONE, CHECK_ASKED, CHECK_FOUND, CHECK_MISSING };
 
@@ -67,10 +67,10 @@ struct tracking {
 	uint64_t *metrics; /* the metrics of the client's pool, while tracking is on */
 	uint64_t used_us;  /* when the client's last command with keys began */
 
-	/* The client's queued notices, and related fields of notices.c. */
-	struct scratch notices;
-	size_t placed_bytes;	   /* how much of `notices` notices_place() has processed */
-	size_t unread_bytes;	   /* at most this many bytes of the client's output are notices */
+	/* The client's queued notices, and related fields of invalidations.c. */
+	struct scratch invalidations;
+	size_t placed_bytes; /* how much of `invalidations` invalidations_place() has processed */
+	size_t unread_bytes; /* at most this many bytes of the client's output are notices */
 	struct scratch after_wait; /* keys to invalidate when a blocking command ends, in RESP */
 	/* keys whose invalidations other clients have redirected to this client, in RESP */
 	struct scratch redirected;

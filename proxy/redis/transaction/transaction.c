@@ -91,7 +91,7 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 		if (!t->spoiled) transaction_add_text(t, cmd->head);
 		if (cmd->info->scripts) {
 			scripts_expect(c->worker->core.scripts);
-			built_names_note(c, cmd);
+			built_names_count(c, cmd);
 		}
 		client_say(c, cmd->info, SLICE("+QUEUED\r\n"));
 	}

@@ -46,7 +46,7 @@ void client_end_guard(struct client_conn *c)
 	struct guard *g = c->guard;
 	if (!g) return;
 	c->guard = NULL;
-	replica_readers_note_watch(&c->worker->core, c->id, false);
+	replica_readers_record_watch(&c->worker->core, c->id, false);
 	c->holds &= (uint8_t)~HOLD_GUARDED;
 	if (g->fetch.pending > 0) guard_leave(g);
 	if (g->exec || g->fetch.pending > 0) g->client = NULL; /* it is freed when that is over */
@@ -294,7 +294,7 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 	g->has_answered = true;
 	g->broken = guard_is_torn(g);
 	c->holds |= HOLD_GUARDED;
-	replica_readers_note_watch(core, c->id, true);
+	replica_readers_record_watch(core, c->id, true);
 	for (uint32_t i = 0; i < cmd->key_count && !g->broken; i++) {
 		const struct route *at = dual_locate_owner(entry, command_key(cmd, i), &core->rng);
 		one = one && (!leaf || leaf == at);

@@ -13,7 +13,7 @@
 /* Client libraries retry a transaction when EXEC returns nil, but not after an error. So a move
  * that takes too long (ERR_MOVING) is not reported as an error. It counts as a change of the key,
  * so that EXEC returns nil. */
-static void note_failure(struct guard *g, const struct request *req, const struct answer *a)
+static void record_failure(struct guard *g, const struct request *req, const struct answer *a)
 {
 	struct scratch *error = &g->fetch.error;
 	g->broken = true;
@@ -28,7 +28,7 @@ static void note_failure(struct guard *g, const struct request *req, const struc
 static void on_fetched(struct frame *frame, struct request *req, const struct answer *a)
 {
 	struct guard *g = frame->owner;
-	if (a->err || a->kind == REPLY_ERROR) note_failure(g, req, a);
+	if (a->err || a->kind == REPLY_ERROR) record_failure(g, req, a);
 	request_drop(&g->worker->core, req);
 	if (--g->fetch.pending > 0) return;
 	if (g->client != NULL) client_look_again(g->client);

@@ -45,7 +45,7 @@ struct batch_call {
 struct heal_batch {
 	TAILQ_ENTRY(heal_batch) entry;
 	struct healer *healer;
-	struct batch_order order;
+	struct batch_task task;
 	/* `era` is the value that healer.era had when the batch was made. If healer.era has changed
 	 * since, keys may have new servers, and the batch is abandoned. `pending` counts the
 	 * requests in flight. */
@@ -59,11 +59,11 @@ struct heal_batch {
 	struct io_timer timer, pause_timer;
 	batch_done_fn *done;
 	void *ctx;
-	struct looked_key *keys;
+	struct checked_key *keys;
 	uint32_t count;
 };
 
-#define KEYS_FOREACH(k, b) for (struct looked_key *k = (b)->keys; k < (b)->keys + (b)->count; k++)
+#define KEYS_FOREACH(k, b) for (struct checked_key *k = (b)->keys; k < (b)->keys + (b)->count; k++)
 
 static void go_on(struct heal_batch *b);
 
@@ -91,10 +91,10 @@ static void start_due_batches(struct healer *h)
 	}
 }
 
-static void begin_look(const struct heal_batch *b, struct looked_key *k)
+static void begin_check(const struct heal_batch *b, struct checked_key *k)
 {
-	const struct batch_order *order = &b->order;
-	k->step = STEP_LOOK;
+	const struct batch_task *task = &b->task;
+	k->step = STEP_CHECK;
 	k->due = b->healer->all;
 	k->changed = 0;
 	/* Filling normally copies a key first, and checks it afterwards. That check skips the
@@ -102,9 +102,9 @@ static void begin_look(const struct heal_batch *b, struct looked_key *k)
 	 * the copy, but the check detects that without the source: the value in a third rack then
 	 * differs from the source's earlier answer. If there is no third rack, the source is not
 	 * skipped. */
-	if (order->source != HEAL_NO_SOURCE && b->healer->rack_count > 2 && k->looks == 0 &&
+	if (task->source != HEAL_NO_SOURCE && b->healer->rack_count > 2 && k->checks == 0 &&
 	    k->waits == 0 && k->is_written)
-		k->due &= ~rack_bit(order->source);
+		k->due &= ~rack_bit(task->source);
 	k->unasked = b->healer->all & ~k->due;
 }
 
@@ -113,7 +113,7 @@ static void on_rested(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct heal_batch *b = owner;
 	KEYS_FOREACH(k, b)
-	if (k->step == STEP_REST) begin_look(b, k);
+	if (k->step == STEP_REST) begin_check(b, k);
 	b->is_due = true;
 	start_due_batches(b->healer);
 }
@@ -127,11 +127,11 @@ static void on_paused(int fd, short what, void *owner)
 	start_due_batches(h);
 }
 
-struct heal_batch *heal_batch_new(struct healer *h, struct batch_order order)
+struct heal_batch *heal_batch_new(struct healer *h, struct batch_task task)
 {
 	struct heal_batch *b = xcalloc(1, sizeof(*b));
 	b->healer = h;
-	b->order = order;
+	b->task = task;
 	b->era = h->era;
 	io_timer_init(&b->timer, &h->core->loop, on_rested, b);
 	io_timer_init(&b->pause_timer, &h->core->loop, on_paused, b);
@@ -164,19 +164,19 @@ void batches_free(struct healer *h)
 /* True if filling must check the key in all racks before it copies the key. The early check is
  * needed if some rack other than the target may have a wrong value, or if the source is being
  * filled too. */
-static bool is_disputed(const struct heal_batch *b, const struct looked_key *k)
+static bool is_disputed(const struct heal_batch *b, const struct checked_key *k)
 {
 	struct key_missed missed = { 0 };
 	missed_of_key(b->healer, scratch_slice(&k->name), &missed);
 	const uint32_t unsure = missed.lacking | missed.unverified | missed.restarted |
-				(missed.filling & rack_bit(b->order.source));
-	return (unsure & ~rack_bit(b->order.target)) != 0;
+				(missed.filling & rack_bit(b->task.source));
+	return (unsure & ~rack_bit(b->task.target)) != 0;
 }
 
-static void begin_key(const struct heal_batch *b, struct looked_key *k)
+static void begin_key(const struct heal_batch *b, struct checked_key *k)
 {
-	k->source = b->order.source;
-	if (k->source == HEAL_NO_SOURCE || is_disputed(b, k)) begin_look(b, k);
+	k->source = b->task.source;
+	if (k->source == HEAL_NO_SOURCE || is_disputed(b, k)) begin_check(b, k);
 	else k->step = STEP_READ;
 }
 
@@ -184,30 +184,30 @@ void heal_batch_add(struct heal_batch *b, struct slice key)
 {
 	const struct healer *h = b->healer;
 	if (b->count % 64 == 0) b->keys = xreallocarray(b->keys, b->count + 64, sizeof(*b->keys));
-	struct looked_key *k = &b->keys[b->count++];
-	*k = (struct looked_key){ .replicas = xcalloc(h->rack_count, sizeof(*k->replicas)) };
+	struct checked_key *k = &b->keys[b->count++];
+	*k = (struct checked_key){ .replicas = xcalloc(h->rack_count, sizeof(*k->replicas)) };
 	scratch_puts(&k->name, key);
 	RACKS_FOREACH (rack, h->all) k->replicas[rack].server = heal_owner(h, rack, key);
 	begin_key(b, k);
-	if (b->order.known == HEAL_NO_SOURCE) return;
+	if (b->task.known == HEAL_NO_SOURCE) return;
 	k->step = STEP_FILTER;
-	k->due = rack_bit(b->order.known) | rack_bit(b->order.target);
+	k->due = rack_bit(b->task.known) | rack_bit(b->task.target);
 }
 
 /* --- what the servers answer ----------------------------------------------------------------- */
 
-static void end_copy(struct looked_key *k)
+static void end_copy(struct checked_key *k)
 {
 	k->step = STEP_REST;
 	scratch_fini(&k->dump);
 }
 
-/* Store one rack's answer about the key `k`. `answer` has the elements that heal_look.lua returned
+/* Store one rack's answer about the key `k`. `answer` has the elements that heal_check.lua returned
  * for this key. `store` has the facts about the server itself, from the start of the same reply. */
-static void take_replica(struct looked_key *k, uint32_t rack, const struct looked_replica *store,
+static void take_replica(struct checked_key *k, uint32_t rack, const struct checked_replica *store,
 			 struct slice answer, enum key_step step)
 {
-	struct looked_replica *c = &k->replicas[rack];
+	struct checked_replica *c = &k->replicas[rack];
 	const struct slice state = heal_next_text(&answer), extra = heal_next_text(&answer);
 	const struct slice ttl = heal_next_text(&answer);
 	const bool is_same = k->seen & rack_bit(rack) &&
@@ -216,7 +216,7 @@ static void take_replica(struct looked_key *k, uint32_t rack, const struct looke
 		scratch_puts(&k->dump, extra);
 		heal_keep_text(k->ttl, sizeof(k->ttl), ttl);
 		k->step = STEP_PUT;
-		const bool is_first = k->looks == 0;
+		const bool is_first = k->checks == 0;
 		if ((state.n > 0 && extra.n == 0) ||
 		    (is_first ? state.n == 0 : !is_same && !k->is_busy))
 			end_copy(k);
@@ -225,13 +225,13 @@ static void take_replica(struct looked_key *k, uint32_t rack, const struct looke
 	struct scratch hints = c->hints;
 	*c = *store;
 	heal_keep_text(c->state, sizeof(c->state), state);
-	if (step == STEP_LOOK && extra.n > 0) {
-		const char *order = memchr(extra.p, '/', extra.n);
+	if (step == STEP_CHECK && extra.n > 0) {
+		const char *task = memchr(extra.p, '/', extra.n);
 		c->contents = key_table_digest(extra);
 		c->elements = key_table_digest(
-		    (struct slice){ extra.p, order != NULL ? (size_t)(order - extra.p) : extra.n });
+		    (struct slice){ extra.p, task != NULL ? (size_t)(task - extra.p) : extra.n });
 	}
-	c->is_rough = step == STEP_LOOK && slice_begins(extra, SLICE("~"));
+	c->is_rough = step == STEP_CHECK && slice_begins(extra, SLICE("~"));
 	scratch_clear(&hints);
 	scratch_puts(&hints, answer);
 	c->hints = hints;
@@ -239,10 +239,10 @@ static void take_replica(struct looked_key *k, uint32_t rack, const struct looke
 	if (!is_same) k->changed |= rack_bit(rack);
 }
 
-static void take_failure(const struct heal_batch *b, struct looked_key *k, uint32_t rack)
+static void take_failure(const struct heal_batch *b, struct checked_key *k, uint32_t rack)
 {
 	k->due &= ~rack_bit(rack);
-	if (b->step == STEP_LOOK) k->seen &= ~rack_bit(rack);
+	if (b->step == STEP_CHECK) k->seen &= ~rack_bit(rack);
 	else if (b->step == STEP_FILTER) k->changed = rack_bit(rack);
 	else end_copy(k);
 }
@@ -250,14 +250,14 @@ static void take_failure(const struct heal_batch *b, struct looked_key *k, uint3
 /* Read the start of a reply, which describes the server, into `*out`. Returns false if the server
  * has restarted since its last poll. Such a server cannot be trusted: it may have lost data, and no
  * poll has marked it for filling or comparison yet. */
-static bool take_server(struct heal_server *s, struct slice *reply, struct looked_replica *out)
+static bool take_server(struct heal_server *s, struct slice *reply, struct checked_replica *out)
 {
 	if (!slice_eq(heal_next_text(reply), slice_of(s->facts.run_id))) {
 		board_alarm(s->healer->core->heal.board);
 		return false;
 	}
 	const struct slice mark = heal_next_text(reply);
-	*out = (struct looked_replica){ .server = s };
+	*out = (struct checked_replica){ .server = s };
 	out->is_filling = heal_mark_is_of_empty(mark) || heal_server_is_filling(s);
 	out->has_restarted = mark.n > 0 || s->wanted_mark != WANT_NONE;
 	out->evicts = (uint8_t)heal_next_number(reply);
@@ -266,15 +266,15 @@ static bool take_server(struct heal_server *s, struct slice *reply, struct looke
 	return true;
 }
 
-/* Process a reply of heal_look.lua. The script stops after a certain amount of work, so the reply
+/* Process a reply of heal_check.lua. The script stops after a certain amount of work, so the reply
  * may cover only the first keys of the request. The other keys are requested again. */
-static void take_look(const struct batch_call *call, struct heal_server *s, struct slice reply)
+static void take_check(const struct batch_call *call, struct heal_server *s, struct slice reply)
 {
 	const struct heal_batch *b = call->batch;
-	struct looked_replica store;
+	struct checked_replica store;
 	const bool is_good = reply.n > 0 && take_server(s, &reply, &store) && reply.n > 0;
 	for (uint32_t i = 0; i < call->count && (reply.n > 0 || !is_good); i++) {
-		struct looked_key *k = &b->keys[call->keys[i]];
+		struct checked_key *k = &b->keys[call->keys[i]];
 		struct slice answer = heal_next_elements(&reply);
 		k->due &= ~rack_bit(s->rack);
 		if (is_good && b->step != STEP_FILTER)
@@ -286,7 +286,7 @@ static void take_look(const struct batch_call *call, struct heal_server *s, stru
 static void take_put(const struct batch_call *call, const struct heal_server *s, struct slice reply)
 {
 	for (uint32_t i = 0; i < call->count; i++) {
-		struct looked_key *k = &call->batch->keys[call->keys[i]];
+		struct checked_key *k = &call->batch->keys[call->keys[i]];
 		const struct slice result = reply.n > 0 ? resp_next_value(&reply) : SLICE(":0\r\n");
 		if (resp_text(result).p != NULL)
 			heal_warn(s, "refuses to store a key", resp_text(result));
@@ -326,7 +326,7 @@ static void spare_server(const struct heal_batch *b, struct heal_server *s)
 	if (work_us > SLOW_STEP_US) work_us = SLOW_STEP_US;
 	s->worked_us = now_us;
 	s->spared_us = later(s->spared_us, now_us) +
-		       work_us * (b->order.job == JOB_COMPARE ? COMPARE_PAUSES : 1);
+		       work_us * (b->task.job == JOB_COMPARE ? COMPARE_PAUSES : 1);
 }
 
 static void on_reply(void *ctx, const struct heal_reply *reply)
@@ -336,7 +336,8 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 	struct healer *h = b->healer;
 	const struct slice elements = reply->is_good ? resp_elements(reply->bytes) : SLICE("");
 	if (b->era == h->era && b->step == STEP_PUT) take_put(call, reply->server, elements);
-	else if (b->era == h->era && b->step != STEP_DONE) take_look(call, reply->server, elements);
+	else if (b->era == h->era && b->step != STEP_DONE)
+		take_check(call, reply->server, elements);
 	free(call);
 	spare_server(b, reply->server);
 	if (--b->pending > 0) return;
@@ -349,10 +350,10 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 
 /* --- what the servers are asked -------------------------------------------------------------- */
 
-static bool is_asked(const struct heal_batch *b, const struct looked_key *k, uint32_t rack)
+static bool is_asked(const struct heal_batch *b, const struct checked_key *k, uint32_t rack)
 {
 	if (k->step != b->step) return false;
-	if (b->step == STEP_PUT) return rack == b->order.target;
+	if (b->step == STEP_PUT) return rack == b->task.target;
 	if (b->step == STEP_READ) return rack == k->source;
 	return b->step == STEP_DONE ? ((k->settled | k->reported) & rack_bit(rack)) != 0
 				    : (k->due & rack_bit(rack)) != 0;
@@ -369,26 +370,26 @@ static const char *put_first_args(const struct heal_batch *b, const struct heal_
 		heal_arg(args, slice_of(b->rest_us == 0 ? "1" : ""));
 		return lua_heal_put;
 	}
-	heal_arg(args, slice_of(b->step == STEP_FILTER				 ? "exists"
-				: b->step == STEP_READ				 ? "dump"
-				: b->rests > (b->order.source != HEAL_NO_SOURCE) ? "deep"
-				: b->order.job == JOB_COMPARE			 ? "used"
-										 : "state"));
+	heal_arg(args, slice_of(b->step == STEP_FILTER				? "exists"
+				: b->step == STEP_READ				? "dump"
+				: b->rests > (b->task.source != HEAL_NO_SOURCE) ? "deep"
+				: b->task.job == JOB_COMPARE			? "used"
+										: "state"));
 	heal_arg_number(args,
 			b->rest_us != 0 ? (core_now(h->core) - b->rest_us) / 1000 : UINT32_MAX);
 	heal_arg_number(args, h->rack_count);
 	RACKS_FOREACH (rack, h->all) heal_arg(args, slice_of(h->racks[rack].name));
-	return lua_heal_look;
+	return lua_heal_check;
 }
 
-static void put_key(const struct heal_batch *b, const struct looked_key *k, uint32_t rack,
+static void put_key(const struct heal_batch *b, const struct checked_key *k, uint32_t rack,
 		    struct heal_args *args)
 {
-	const struct looked_replica *c = &k->replicas[rack];
+	const struct checked_replica *c = &k->replicas[rack];
 	if (b->step == STEP_DONE) {
 		struct slice hints = scratch_slice(&c->hints), hint;
 		for (uint32_t named; key_next_hint(b->healer, &hints, &named, &hint);)
-			if (named == b->order.target)
+			if (named == b->task.target)
 				heal_arg_clear(args, b->healer,
 					       k->settled & rack_bit(rack) ? "note" : "report",
 					       named, scratch_slice(&k->name), hint);
@@ -464,10 +465,10 @@ static enum key_step next_step(struct heal_batch *b)
 		if (k->step == STEP_FILTER && k->due == 0) {
 			k->step = STEP_DONE;
 			if (k->changed != 0) begin_key(b, k);
-		} else if (k->step == STEP_LOOK && k->due == 0) {
+		} else if (k->step == STEP_CHECK && k->due == 0) {
 			if (k->is_written && k->changed & rack_bit(k->source))
 				k->is_written = false;
-			plan_key(b->healer, &b->order, k);
+			plan_key(b->healer, &b->task, k);
 		}
 		if (k->step < first) first = k->step;
 	}
@@ -478,7 +479,7 @@ static enum key_step next_step(struct heal_batch *b)
  * true. A paused batch still counts as running, so no other batch starts in its place. */
 static bool pauses(struct heal_batch *b, enum key_step step)
 {
-	const uint32_t target = rack_bit(b->order.target);
+	const uint32_t target = rack_bit(b->task.target);
 	const uint32_t asked = step == STEP_PUT ? target : step == STEP_READ ? ~target : UINT32_MAX;
 	const uint64_t now_us = core_now(b->healer->core);
 	uint64_t until_us = now_us;
@@ -520,11 +521,11 @@ void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx)
 
 void batches_suspect(struct healer *h, uint32_t rack, struct slice key)
 {
-	const struct batch_order order = { .job = JOB_SUSPECTS,
-					   .target = rack,
-					   .source = HEAL_NO_SOURCE,
-					   .known = HEAL_NO_SOURCE };
-	if (h->suspects[rack] == NULL) h->suspects[rack] = heal_batch_new(h, order);
+	const struct batch_task task = { .job = JOB_SUSPECTS,
+					 .target = rack,
+					 .source = HEAL_NO_SOURCE,
+					 .known = HEAL_NO_SOURCE };
+	if (h->suspects[rack] == NULL) h->suspects[rack] = heal_batch_new(h, task);
 	struct heal_batch *b = h->suspects[rack];
 	KEYS_FOREACH(k, b)
 	if (slice_eq(scratch_slice(&k->name), key)) return;

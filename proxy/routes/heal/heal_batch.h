@@ -50,7 +50,7 @@ struct batch_result {
 
 typedef void batch_done_fn(void *ctx, struct batch_result result);
 
-struct heal_batch *heal_batch_new(struct healer *h, struct batch_order order);
+struct heal_batch *heal_batch_new(struct healer *h, struct batch_task task);
 void heal_batch_add(struct heal_batch *b, struct slice key);
 /* Start the batch, and call `fn` when it has ended. That may happen before this function returns.
  * `fn` may be NULL. */

@@ -105,9 +105,9 @@ static void send_command(struct heal_call *call, unsigned id, struct slice comma
 	const struct frame bottom = { .reply = on_answer, .owner = call };
 	struct request *req = request_new_own(d->core, &resp_command_at(id)->op, bottom, command);
 	req->retry_mode = RETRY_MODE_NONE;
-	/* Use a separate connection for heal_look.lua. The dumps in its replies may take long on a
+	/* Use a separate connection for heal_check.lua. The dumps in its replies may take long on a
 	 * slow link, and other requests must not wait behind them. */
-	if (call->script == lua_heal_look) req->via = lane_look(2);
+	if (call->script == lua_heal_check) req->via = lane_look(2);
 	if (call->script != lua_heal_put) {
 		dest_send_direct(d, req);
 		return;
@@ -129,7 +129,7 @@ static void send_script(struct heal_call *call)
 	 * reserved keys. So each call names one dummy key, which no script uses. */
 	resp_put_bulk(command, SLICE("1"));
 	resp_put_bulk(command,
-		      slice_of(call->script == lua_heal_look ? HEAL_LOOK_KEY : "twinring"));
+		      slice_of(call->script == lua_heal_check ? HEAL_CHECK_KEY : "twinring"));
 	scratch_puts(command, scratch_slice(&call->args.text));
 	send_command(call, RESP_IMPORT_PIECE, scratch_slice(command));
 	scratch_fini(&text);

@@ -23,10 +23,10 @@
  * Any other node answers with an error. */
 #define HEAL_QUESTION "twinring_heals"
 
-/* The dummy key of each call of heal_look.lua, the script that reads and dumps keys. When a node
+/* The dummy key of each call of heal_check.lua, the script that reads and dumps keys. When a node
  * sees this key, it forwards the script on a separate connection (LANE_LOOK), so that slow dumps do
  * not delay clients. */
-#define HEAL_LOOK_KEY "twinring-look"
+#define HEAL_CHECK_KEY "twinring-look"
 
 struct heal_args {
 	struct scratch text;

@@ -50,7 +50,7 @@ static void on_peer(void *ctx, const struct heal_reply *reply)
 	if (--h->peers_asked == 0) adopt(h);
 }
 
-void crashes_look(struct healer *h)
+void crashes_scan(struct healer *h)
 {
 	if (h->journal == NULL || h->peers_asked > 0 ||
 	    !journal_read_orphans(h->journal, NULL, NULL))

@@ -26,6 +26,6 @@
 #include "proxy/routes/heal/healer.h"
 
 /* Look for the journals of dead proxies, and turn their entries into hints. */
-void crashes_look(struct healer *h);
+void crashes_scan(struct healer *h);
 
 #endif

@@ -181,7 +181,7 @@ void hints_send(struct heal_server *s)
 	args.count += hints.count;
 	scratch_fini(&hints.text);
 	s->is_sending_hints = true;
-	heal_call(s, lua_heal_note, &args, on_stored, call);
+	heal_call(s, lua_heal_hint, &args, on_stored, call);
 }
 
 void hints_flush(struct healer *h)

@@ -24,7 +24,7 @@
 
 #include "proxy/routes/heal/healer.h"
 
-/* How the holder stores a hint; see heal_note.lua. */
+/* How the holder stores a hint; see heal_hint.lua. */
 enum hint_place {
 	PLACE_HINT,   /* as a hint, or as a flag if the holder's memory for hints is full */
 	PLACE_REPORT, /* as a report, or as a flag if that memory is full */

@@ -12,11 +12,11 @@
 
 enum {
 	DIGEST_CHARS = 16,
-	LOOKS_MAX = 5, /* a key that is not idle after this many checks counts as busy */
+	CHECKS_MAX = 5, /* a key that is not idle after this many checks counts as busy */
 	/* The replicas of a busy key count as equal once this many consecutive checks have found
 	 * them equal. One check is not enough: while a write is in flight, two replicas can be
 	 * equal by chance, although one of them has missed a write. */
-	EQUAL_LOOKS = 3,
+	EQUAL_CHECKS = 3,
 	WAITS_MAX = 10,
 	/* Expiry times count as equal if they differ by at most this much. Some slack is needed
 	 * because a replica that runs a write late also computes a later expiry time. */
@@ -26,7 +26,7 @@ enum {
 /* What a check has found about one key. Each uint32_t is a set of racks. */
 struct key_view {
 	struct healer *healer;
-	struct looked_key *key;
+	struct checked_key *key;
 	struct heal_evidence e;
 	uint32_t target;  /* a set with only the target's rack */
 	uint32_t holders; /* the racks that hold a hint about the target */
@@ -58,40 +58,40 @@ bool key_next_hint(const struct healer *h, struct slice *hints, uint32_t *rack_o
 	return hint_out->p != NULL && *rack_out < h->rack_count;
 }
 
-static bool exists(const struct looked_replica *c)
+static bool exists(const struct checked_replica *c)
 {
 	return c->state[0] != '\0';
 }
 
-static bool is_large(const struct looked_replica *c)
+static bool is_large(const struct checked_replica *c)
 {
 	return c->state[0] == 'L';
 }
 
 /* The key's expiry time, or 0 if it has none. Copying a key cannot reproduce an expiry near the
  * largest integer, so all such times are clamped to one value. */
-static int64_t deadline_ms(const struct looked_replica *c)
+static int64_t deadline_ms(const struct checked_replica *c)
 {
 	const int64_t ms =
 	    strlen(c->state) > DIGEST_CHARS ? strtoll(c->state + DIGEST_CHARS, NULL, 10) : 0;
 	return ms >= 0 && ms < INT64_MAX / 4 ? ms : INT64_MAX / 4;
 }
 
-static bool have_same_dump(const struct looked_replica *a, const struct looked_replica *b)
+static bool have_same_dump(const struct checked_replica *a, const struct checked_replica *b)
 {
 	return strncmp(a->state, b->state, DIGEST_CHARS) == 0;
 }
 
 /* True if both replicas have the same elements and about the same expiry. Order is ignored: with
  * several writers, replicas of a list may have run the same writes in different orders. */
-static bool have_same_writes(const struct looked_replica *a, const struct looked_replica *b)
+static bool have_same_writes(const struct checked_replica *a, const struct checked_replica *b)
 {
 	const int64_t x = deadline_ms(a), y = deadline_ms(b);
 	return (have_same_dump(a, b) || (a->elements != 0 && a->elements == b->elements)) &&
 	       (x == 0) == (y == 0) && llabs(x - y) <= DEADLINE_SLACK_MS;
 }
 
-static bool are_equal(const struct looked_replica *a, const struct looked_replica *b)
+static bool are_equal(const struct checked_replica *a, const struct checked_replica *b)
 {
 	return have_same_writes(a, b) && (have_same_dump(a, b) || a->contents == b->contents);
 }
@@ -99,7 +99,7 @@ static bool are_equal(const struct looked_replica *a, const struct looked_replic
 /* True if exactly one of the two replicas exists, and an eviction can explain that. Evictions on
  * either of the two servers count, because the server without the key may not know of its own
  * evictions: a restart resets its counter. */
-static bool may_be_evicted(const struct looked_replica *a, const struct looked_replica *b)
+static bool may_be_evicted(const struct checked_replica *a, const struct checked_replica *b)
 {
 	const uint8_t evicts = a->evicts > b->evicts ? a->evicts : b->evicts;
 	return exists(a) != exists(b) &&
@@ -108,7 +108,7 @@ static bool may_be_evicted(const struct looked_replica *a, const struct looked_r
 
 static void add_hints(struct key_view *v, uint32_t holder)
 {
-	const struct looked_replica *c = &v->key->replicas[holder];
+	const struct checked_replica *c = &v->key->replicas[holder];
 	struct slice hints = scratch_slice(&c->hints), hint;
 	for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);) {
 		const unsigned kinds = heal_hint_kinds(hint, slice_of(c->server->facts.run_id));
@@ -122,8 +122,8 @@ static void add_hints(struct key_view *v, uint32_t holder)
 
 static void add_replica(struct key_view *v, uint32_t rack)
 {
-	const struct looked_replica *replicas = v->key->replicas, *c = &replicas[rack];
-	const struct looked_replica *target = &replicas[v->e.target];
+	const struct checked_replica *replicas = v->key->replicas, *c = &replicas[rack];
+	const struct checked_replica *target = &replicas[v->e.target];
 	const uint32_t bit = rack_bit(rack);
 	uint32_t first = 0;
 	while (!(v->e.seen & rack_bit(first)) || !have_same_writes(&replicas[first], c)) first++;
@@ -145,7 +145,7 @@ static void add_replica(struct key_view *v, uint32_t rack)
 
 /* Evaluate a check. If a write is still in flight to a rack, that rack is treated as if it had not
  * answered, because its value may be about to change. */
-static void view_init(struct key_view *v, struct healer *h, uint32_t target, struct looked_key *k)
+static void view_init(struct key_view *v, struct healer *h, uint32_t target, struct checked_key *k)
 {
 	*v = (struct key_view){ .healer = h,
 				.key = k,
@@ -164,13 +164,13 @@ static void view_init(struct key_view *v, struct healer *h, uint32_t target, str
 	if (k->replicas[target].evicts == 2 && !(v->e.filling & v->target) &&
 	    exists(&k->replicas[target]))
 		v->e.evicting |= v->e.seen;
-	v->is_at_rest = k->looks > 1 && (k->changed & v->e.seen) == 0;
-	k->equal_looks = v->exact == v->e.seen ? k->equal_looks + 1 : 0;
+	v->is_at_rest = k->checks > 1 && (k->changed & v->e.seen) == 0;
+	k->equal_checks = v->exact == v->e.seen ? k->equal_checks + 1 : 0;
 }
 
 /* --- what all jobs do ------------------------------------------------------------------------ */
 
-static struct slice name_of(const struct looked_key *k)
+static struct slice name_of(const struct checked_key *k)
 {
 	return k->name.n > 0 ? scratch_slice(&k->name) : SLICE("");
 }
@@ -190,17 +190,17 @@ static void report(const struct key_view *v, uint32_t named, unsigned kinds)
 
 /* If the key is not idle yet, and has had fewer than LOOKS_MAX checks, schedule the next check and
  * return true. */
-static bool looks_again(const struct key_view *v)
+static bool checks_again(const struct key_view *v)
 {
-	if (v->is_at_rest || v->key->looks >= LOOKS_MAX) return false;
+	if (v->is_at_rest || v->key->checks >= CHECKS_MAX) return false;
 	v->key->step = STEP_REST;
 	return true;
 }
 
 /* A rack has not answered. Check the key again later, or give up after WAITS_MAX attempts. */
-static void wait_for_racks(struct looked_key *k)
+static void wait_for_racks(struct checked_key *k)
 {
-	k->looks = 0;
+	k->checks = 0;
 	k->is_gap = ++k->waits > WAITS_MAX;
 	if (!k->is_gap) k->step = STEP_REST;
 }
@@ -217,7 +217,7 @@ static void copy_from(const struct key_view *v, uint32_t source)
 /* True if the target has stored our copy, and the source still has that value. */
 static bool has_taken(const struct key_view *v)
 {
-	const struct looked_key *k = v->key;
+	const struct checked_key *k = v->key;
 	return k->is_written && v->e.seen & rack_bit(k->source);
 }
 
@@ -226,7 +226,7 @@ static bool has_taken(const struct key_view *v)
  * the source loses its data. */
 static void inherit_hints(const struct key_view *v, uint32_t source)
 {
-	const struct looked_replica *c = &v->key->replicas[source];
+	const struct checked_replica *c = &v->key->replicas[source];
 	struct slice hints = scratch_slice(&c->hints), hint;
 	for (uint32_t named; key_next_hint(v->healer, &hints, &named, &hint);) {
 		const unsigned kinds = heal_hint_kinds(hint, slice_of(c->server->facts.run_id));
@@ -244,7 +244,7 @@ static void inherit_hints(const struct key_view *v, uint32_t source)
  * all racks are equal. */
 static uint32_t settled_by_comparison(const struct key_view *v)
 {
-	const bool is_sure = v->is_at_rest || v->key->equal_looks >= EQUAL_LOOKS;
+	const bool is_sure = v->is_at_rest || v->key->equal_checks >= EQUAL_CHECKS;
 	/* If neither a holder nor the target has the key, they look equal. But if some other rack
 	 * still has the key, and the holder may merely have evicted the key, this equality proves
 	 * nothing. */
@@ -290,7 +290,7 @@ static void mark_divided_sources(const struct key_view *v, uint32_t behind)
 
 static void plan_repair(const struct key_view *v, enum heal_job job)
 {
-	struct looked_key *k = v->key;
+	struct checked_key *k = v->key;
 	if (v->holders == 0 || !(v->e.seen & v->target)) return;
 	/* A repair needs the answers of all racks. The source may have missed a write itself, and
 	 * the only hint about that may be in a rack that has not answered. */
@@ -318,8 +318,8 @@ static void plan_repair(const struct key_view *v, enum heal_job job)
 	}
 	k->settled = settled_by_comparison(v);
 	if (k->settled == v->holders) return;
-	const bool is_hopeless = job == JOB_REPORTS && k->looks > 1 && k->equal_looks == 0;
-	if (!is_hopeless && may_repair && looks_again(v)) return;
+	const bool is_hopeless = job == JOB_REPORTS && k->checks > 1 && k->equal_checks == 0;
+	if (!is_hopeless && may_repair && checks_again(v)) return;
 	if (!may_repair || (k->is_written && v->is_at_rest)) return;
 	if (v->is_at_rest) mark_divided_sources(v, behind);
 	k->reported = job == JOB_HINTS ? v->holders & ~k->settled : 0;
@@ -357,7 +357,7 @@ static void plan_comparison(const struct key_view *v, enum heal_job job)
 		 * (HEAL_MARK_RANGE). It has then missed the earlier writes of those keys, so the
 		 * report gets HINT_OLD. */
 		const char *mark = v->key->replicas[e->target].server->facts.mark;
-		if (!looks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
+		if (!checks_again(v) && (job == JOB_COMPARE || v->is_at_rest))
 			report(v, v->target,
 			       strstr(mark, HEAL_MARK_RANGE) ? HINT_OLD : HINT_UNVERIFIED);
 	} else if (job == JOB_COMPARE && !(peers & v->equal & ~e->restarted & ~e->unverified)) {
@@ -436,21 +436,21 @@ static void end_fill(const struct key_view *v, uint32_t source)
 		report(v, v->target, is_whole ? HINT_UNVERIFIED : HINT_OLD);
 }
 
-static void plan_fill(const struct key_view *v, const struct batch_order *order)
+static void plan_fill(const struct key_view *v, const struct batch_task *task)
 {
 	/* The check needs the answers of two particular racks. One is the rack whose scan found the
 	 * key. The other is the rack that the walk scanned earlier, because the target's value may
 	 * be a copy from there. */
-	const uint32_t needed = (order->source != HEAL_NO_SOURCE ? rack_bit(order->source) : 0) |
-				(order->known != HEAL_NO_SOURCE ? rack_bit(order->known) : 0);
-	struct looked_key *k = v->key;
+	const uint32_t needed = (task->source != HEAL_NO_SOURCE ? rack_bit(task->source) : 0) |
+				(task->known != HEAL_NO_SOURCE ? rack_bit(task->known) : 0);
+	struct checked_key *k = v->key;
 	const struct heal_evidence *e = &v->e;
 	const uint32_t others = e->seen & ~v->target;
 	const bool is_plain = (e->lacking | e->failed | e->unverified) == 0;
 	/* The target's mark has changed, so the target has restarted again during this walk. We
 	 * then cannot tell which sources have restarted since the target lost its data. Leave the
 	 * key to the next walk. */
-	if (strcmp(order->mark, k->replicas[e->target].server->facts.mark) != 0) {
+	if (strcmp(task->mark, k->replicas[e->target].server->facts.mark) != 0) {
 		k->is_gap = true;
 		return;
 	}
@@ -465,7 +465,7 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	/* The scan found the key on the target itself. The target may hold a hint which says that
 	 * other racks have missed a write of the key. The target's value is then the newer one, and
 	 * stays. */
-	if (order->source == HEAL_NO_SOURCE && order->known != HEAL_NO_SOURCE && e->spared) return;
+	if (task->source == HEAL_NO_SOURCE && task->known != HEAL_NO_SOURCE && e->spared) return;
 	/* A client's delete may have reached the target just before our copy. The copy has then
 	 * brought the deleted key back. So the target's value counts as confirmed only if this very
 	 * check has read the same value in another rack. If the check has skipped a rack
@@ -479,10 +479,10 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 		inherit_hints(v, k->source);
 		return;
 	}
-	if (!(k->was_copied && k->is_busy) && k->equal_looks < EQUAL_LOOKS && looks_again(v))
+	if (!(k->was_copied && k->is_busy) && k->equal_checks < EQUAL_CHECKS && checks_again(v))
 		return;
-	const uint32_t source = fill_source(v, order->is_repeat);
-	const bool is_sure = (v->is_at_rest && !k->is_busy) || k->equal_looks >= EQUAL_LOOKS;
+	const uint32_t source = fill_source(v, task->is_repeat);
+	const bool is_sure = (v->is_at_rest && !k->is_busy) || k->equal_checks >= EQUAL_CHECKS;
 	if (source == HEAL_NO_SOURCE ||
 	    (is_sure && (v->exact & rack_bit(source) || (k->was_copied && has_taken(v))))) {
 		end_fill(v, source);
@@ -497,19 +497,19 @@ static void plan_fill(const struct key_view *v, const struct batch_order *order)
 	}
 }
 
-void plan_key(struct healer *h, const struct batch_order *order, struct looked_key *k)
+void plan_key(struct healer *h, const struct batch_task *task, struct checked_key *k)
 {
 	struct key_view v;
-	k->looks++;
+	k->checks++;
 	k->step = STEP_DONE;
-	view_init(&v, h, order->target, k);
-	if (order->job == JOB_FILL) plan_fill(&v, order);
-	else if (order->job <= JOB_REPORTS) plan_repair(&v, order->job);
-	else plan_comparison(&v, order->job);
+	view_init(&v, h, task->target, k);
+	if (task->job == JOB_FILL) plan_fill(&v, task);
+	else if (task->job <= JOB_REPORTS) plan_repair(&v, task->job);
+	else plan_comparison(&v, task->job);
 	/* If we have copied the key from a server that is being filled too, the value may be
 	 * incomplete. Add a hint that the target is unverified, so that filling does not replace
 	 * this value with another incomplete value from the next rack. */
-	if (order->job == JOB_FILL && k->step == STEP_DONE && k->is_ours &&
+	if (task->job == JOB_FILL && k->step == STEP_DONE && k->is_ours &&
 	    v.e.filling & rack_bit(k->source))
 		hints_add(h, name_of(k),
 			  (struct heal_hint){ v.target, v.target, HINT_UNVERIFIED, PLACE_HINT, 0 });

@@ -25,7 +25,7 @@
 
 #include "proxy/routes/heal/healer.h"
 
-struct batch_order {
+struct batch_task {
 	enum heal_job job;
 	uint32_t target; /* the rack that is repaired, filled or compared */
 	uint32_t source; /* JOB_FILL: the rack whose scan found the keys; or HEAL_NO_SOURCE */
@@ -41,13 +41,13 @@ struct batch_order {
  * comes first in this list.
  * - STEP_PUT writes the key's dump to the target.
  * - STEP_READ dumps the key at the source.
- * - STEP_FILTER asks whether the key can be skipped: see batch_order.known.
- * - STEP_LOOK is a check.
+ * - STEP_FILTER asks whether the key can be skipped: see batch_task.known.
+ * - STEP_CHECK is a check.
  * - STEP_REST waits for the next check. */
-enum key_step { STEP_PUT, STEP_READ, STEP_FILTER, STEP_LOOK, STEP_REST, STEP_DONE };
+enum key_step { STEP_PUT, STEP_READ, STEP_FILTER, STEP_CHECK, STEP_REST, STEP_DONE };
 
-/* One server's answer to a check of the key. heal_look.lua defines the format of the texts. */
-struct looked_replica {
+/* One server's answer to a check of the key. heal_check.lua defines the format of the texts. */
+struct checked_replica {
 	struct heal_server *server;
 	/* A digest of the key's dump, and its expiry; "" if the key does not exist. */
 	char state[40];
@@ -66,7 +66,7 @@ struct looked_replica {
 	struct scratch hints; /* its hints for the key, as RESP pairs: a rack and a hint */
 };
 
-struct looked_key {
+struct checked_key {
 	struct scratch name;
 	enum key_step step;
 	uint32_t due;	  /* the racks that are still to be asked in this step */
@@ -77,7 +77,7 @@ struct looked_key {
 	/* `looks` counts the checks so far, and `equal_looks` the consecutive checks that found all
 	 * replicas equal. `waits` counts the checks that were repeated because a rack did not
 	 * answer. */
-	uint8_t looks, equal_looks, waits;
+	uint8_t checks, equal_checks, waits;
 	/* The key is being copied although it may still be changing. Either it is not idle, or it
 	 * is so large that a check cannot detect its changes. */
 	bool is_busy;
@@ -93,15 +93,15 @@ struct looked_key {
 
 	struct scratch dump;
 	char ttl[24];
-	struct looked_replica *replicas; /* for each rack */
+	struct checked_replica *replicas; /* for each rack */
 };
 
-/* Read the next hint from looked_replica.hints, and advance `*hints`. Returns false at the end. */
+/* Read the next hint from checked_replica.hints, and advance `*hints`. Returns false at the end. */
 bool key_next_hint(const struct healer *h, struct slice *hints, uint32_t *rack_out,
 		   struct slice *hint_out);
 
 /* Call it when each rack has answered a check or has failed. Sets the key's next step, and may add
  * hints. */
-void plan_key(struct healer *h, const struct batch_order *order, struct looked_key *k);
+void plan_key(struct healer *h, const struct batch_task *task, struct checked_key *k);
 
 #endif

@@ -136,7 +136,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 {
 	struct healer *h = w->at->healer;
 	const bool has_keys = w->part == PART_KEYS;
-	const struct batch_order order = {
+	const struct batch_task task = {
 		.job = w->job,
 		/* Filling scans a server's keys before its hints. So a key that is found through a
 		 * hint may have been handled already. */
@@ -157,8 +157,8 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 		if (key.p == NULL || resp_key_is_ours(key)) continue;
 		if (heal_owner(h, w->at->rack, key) != w->at) {
 			if (!has_keys) move_hint(w, key, hint, &clears);
-		} else if (w->job != JOB_STRAYS && heal_owner(h, order.target, key) == w->target) {
-			if (b == NULL) b = heal_batch_new(h, order);
+		} else if (w->job != JOB_STRAYS && heal_owner(h, task.target, key) == w->target) {
+			if (b == NULL) b = heal_batch_new(h, task);
 			heal_batch_add(b, key);
 		}
 	}

@@ -14,7 +14,7 @@
 #include "proxy/routes/heal/heal_poll.h"
 #include "proxy/routes/heal/heal_walk.h"
 
-enum { CRASH_LOOK_TICKS = 5 * HEAL_TICKS_PER_S };
+enum { CRASH_SCAN_TICKS = 5 * HEAL_TICKS_PER_S };
 
 /* --- the timer ------------------------------------------------------------------------------- */
 
@@ -44,7 +44,7 @@ static void healer_on_tick(struct healer *h)
 	hints_flush(h);
 	batches_on_tick(h);
 	if (h->core->index == 0) {
-		if (h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
+		if (h->ticks % CRASH_SCAN_TICKS == 0) crashes_scan(h);
 		walks_on_tick(h);
 		memory_save(h);
 	}
@@ -207,7 +207,7 @@ static uint64_t range_of(const struct pool_spec *spec, uint32_t server, uint64_t
  * - The ring was changed by reloading a configuration file, so no keys have moved. The server is
  *   filled, like an empty one.
  * The first loop below may replace this choice with a stronger mark. */
-static void notice_new_ring(struct healer *h, uint32_t index)
+static void on_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];
 	const struct server_pool *pool = rack->root->pool;
@@ -270,7 +270,7 @@ static void take_racks(struct healer *h, const struct heal_route *r)
 		h->is_whole &=
 		    pool->spec->rack != NULL || pool->spec->distribution == RING_DYNOMITE;
 	}
-	RACKS_FOREACH (rack, h->all) notice_new_ring(h, rack);
+	RACKS_FOREACH (rack, h->all) on_new_ring(h, rack);
 }
 
 static uint32_t racks_of_last_view(const struct healer *h)
@@ -285,7 +285,7 @@ static uint32_t racks_of_last_view(const struct healer *h)
 
 /* Mark the servers of a newly added rack for filling or comparing. Even if that rack has data, it
  * has received none of this worker's earlier writes. */
-static void notice_new_racks(const struct healer *h)
+static void on_new_racks(const struct healer *h)
 {
 	const uint32_t old = racks_of_last_view(h);
 	for (struct heal_server *s = h->servers; old != 0 && s != NULL; s = s->next)
@@ -377,7 +377,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 			h->has_quorum_writes |= part->is_quorum_write;
 		}
 		if (h->was_in_use) continue;
-		notice_new_racks(h);
+		on_new_racks(h);
 		h->began_us = core_now(core);
 		h->ticks = 0;
 		for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->sent_tick = 0;

@@ -57,7 +57,7 @@ static const struct route *tree_build(const struct route_spec *s, struct tree_bu
 		b->named[b->named_count++] = t;
 	}
 	t->base = (struct route){ .type = &tree_ops, .per_key = true, .is_handle = true };
-	t->type = route_has_copies(s) ? &rack_fan_handle : handle_types[s->type];
+	t->type = route_has_replicas(s) ? &rack_fan_handle : handle_types[s->type];
 	t->choose = t->type->choose ? t->type->choose : sees_all;
 	t->spec = s;
 	t->count = s->count;

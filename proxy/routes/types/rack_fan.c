@@ -164,7 +164,7 @@ static bool refuse_redis(const struct tree_route *t, struct request *req)
 
 static void on_replica(struct frame *frame, struct request *req, const struct answer *a);
 
-static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, struct slice head)
+static void ask_replica(struct fan *f, uint32_t i, const struct op_info *info, struct slice head)
 {
 	struct rack_fan_request *r = request_of(f);
 	const struct rack_plan_place *replica = &r->votes.plan->replicas[i];
@@ -258,7 +258,7 @@ static void rack_fan_send(const struct tree_route *t, struct request *req)
 	if (!is_redis && mc_reads_if_changed(f->info, f->head))
 		mc_put_without_token(f->info, f->head, &plain);
 	const struct slice head = plain.n > 0 ? scratch_slice(&plain) : f->head;
-	for (uint32_t i = 0; i < count; i++) ask_copy(f, i, f->info, head);
+	for (uint32_t i = 0; i < count; i++) ask_replica(f, i, f->info, head);
 	scratch_fini(&plain);
 }
 
@@ -420,7 +420,7 @@ static void ask_others_without_token(struct fan *f, uint32_t fitting)
 	for (uint32_t i = 0; i < r->votes.replica_count; i++) {
 		if (i == fitting) continue;
 		rack_votes_reopen(&r->votes, i);
-		ask_copy(f, i, info, scratch_slice(&head));
+		ask_replica(f, i, info, scratch_slice(&head));
 	}
 	scratch_fini(&head);
 }
@@ -458,7 +458,7 @@ static void on_token_answer(struct fan *f, uint32_t replica, const struct answer
 	const bool may_go_on = !v->answers[replica].is_in_doubt && replica + 1 < v->replica_count &&
 			       a->err != ERR_SHUTDOWN;
 	if (outcome == RACK_ANSWERS) answer_client(f, replica, a);
-	else if (outcome == RACK_OPEN && may_go_on) ask_copy(f, replica + 1, f->info, f->head);
+	else if (outcome == RACK_OPEN && may_go_on) ask_replica(f, replica + 1, f->info, f->head);
 	else fail_token(f);
 }
 

@@ -23,7 +23,7 @@
 
 #include "proxy/routes/handle.h"
 
-/* A route for which route_has_copies() is true uses this handle type instead of its own. */
+/* A route for which route_has_replicas() is true uses this handle type instead of its own. */
 extern const struct handle_type rack_fan_handle;
 
 /* Append a struct heal_route to `routes` for each route that uses this handle type and can be

@@ -37,7 +37,7 @@ static enum rule_kind kind_of(const struct route_spec *s)
 	return RULE_OF_REPLICA;
 }
 
-bool route_has_copies(const struct route_spec *s)
+bool route_has_replicas(const struct route_spec *s)
 {
 	return kind_of(s) != RULE_OF_REPLICA;
 }

@@ -41,7 +41,7 @@ struct rack_plan {
 };
 
 /* True if the route treats its children as replicas. */
-bool route_has_copies(const struct route_spec *s);
+bool route_has_replicas(const struct route_spec *s);
 
 void rack_plan_init(struct rack_plan *plan, const struct tree_route *t);
 void rack_plan_fini(struct rack_plan *plan);

@@ -2,7 +2,7 @@
 
 #include "proxy/server/base/host_name.h"
 
-enum { DOUBT_AGAIN_US = 100000 };
+enum { RECHECK_AGAIN_US = 100000 };
 
 /* Any worker may find an outage first. */
 static void dest_date_outage(const struct dest *d)
@@ -43,16 +43,16 @@ void dest_on_dead_conn(const struct dest *d)
 	mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_DEAD_CONN, .id = d->id });
 }
 
-void dest_doubt_address(struct dest *d)
+void dest_recheck_address(struct dest *d)
 {
 	if (d->server->name) host_name_on_loss(d->server->name);
-	dest_doubt_role(d);
+	dest_recheck_role(d);
 }
 
-void dest_doubt_role(struct dest *d)
+void dest_recheck_role(struct dest *d)
 {
 	if (!dest_can_fail_over(d) ||
-	    (d->doubted_us && core_now(d->core) < d->doubted_us + DOUBT_AGAIN_US))
+	    (d->doubted_us && core_now(d->core) < d->doubted_us + RECHECK_AGAIN_US))
 		return;
 	d->doubted_us = core_now(d->core);
 	mailbox_post(d->core->main,

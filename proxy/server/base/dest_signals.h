@@ -23,9 +23,9 @@ void dest_end_alarm(const struct dest *d, enum server_alarm alarm);
 void dest_on_dead_conn(const struct dest *d);
 /* Call it when a connection is lost, or the server is no longer the primary. The function starts a
  * new DNS lookup, and a search for the current primary. */
-void dest_doubt_address(struct dest *d);
-/* Like dest_doubt_address(), but without the DNS lookup. In a Cluster, it makes the main thread
+void dest_recheck_address(struct dest *d);
+/* Like dest_recheck_address(), but without the DNS lookup. In a Cluster, it makes the main thread
  * reread the slot map. */
-void dest_doubt_role(struct dest *d);
+void dest_recheck_role(struct dest *d);
 
 #endif

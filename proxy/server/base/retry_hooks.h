@@ -30,7 +30,7 @@ struct early_reply {
 	 * enough:
 	 * - The reply came late. The primary has stalled, and may have lost its replicas meanwhile.
 	 * - The primary stayed up, but no replica confirmed the write. */
-	bool lacks_copy;
+	bool may_be_unreplicated;
 };
 
 struct retry_hooks {

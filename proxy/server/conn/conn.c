@@ -14,11 +14,11 @@
 #include "proxy/server/base/host_name.h"
 #include "proxy/server/base/open_writes.h"
 #include "proxy/server/conn/conn_abandoned.h"
+#include "proxy/server/conn/conn_async.h"
 #include "proxy/server/conn/conn_errors.h"
 #include "proxy/server/conn/conn_expiry.h"
 #include "proxy/server/conn/conn_gutter.h"
 #include "proxy/server/conn/conn_socket.h"
-#include "proxy/server/conn/conn_unheard.h"
 #include "proxy/server/conn/handshake.h"
 #include "proxy/server/conn/late_writes.h"
 #include "proxy/stats/faults.h"
@@ -222,7 +222,7 @@ static void conn_break(struct conn *c, bool eof)
 	const bool was_dead =
 	    !eof && c->state == CONN_READY && c->head && !c->in && c->read_us <= c->head->start_us;
 	if (was_dead) dest_on_dead_conn(c->dest);
-	if (!eof) conn_socket_doubt_name(c);
+	if (!eof) conn_socket_recheck_name(c);
 	if (has_hung_up) abandoned_remove(c->dest, conn_server_id(c));
 	conn_count(c, eof ? SERVER_server_eof : SERVER_server_err, 1);
 	enum err e = ERR_NONE;
@@ -231,7 +231,7 @@ static void conn_break(struct conn *c, bool eof)
 		else conn_restart(c);
 		return;
 	}
-	dest_doubt_address(c->dest);
+	dest_recheck_address(c->dest);
 	bool idle = c->count == 0 && c->state != CONN_GREETING;
 	if (eof) conn_report(c, CONN_GOT_EOF);
 	if (c->carried) conn_report(c, CONN_HAS_BROKEN);
@@ -358,7 +358,7 @@ static inline __attribute__((always_inline)) void conn_pop(struct conn *c, struc
 		metric_sub(&c->dest->stats->m[SERVER_out_queue], 1);
 	}
 	if (c->count > 0) return;
-	conn_unheard_on_empty_queue(c);
+	conn_async_on_empty_queue(c);
 	if (c->state == CONN_READY) conn_set_active(c, false);
 }
 
@@ -397,7 +397,7 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	if (req->flags & REQ_TRACED) conn_trace_reply(c, req, bytes.n, reply);
 	if (!(req->flags & REQ_EXPIRED)) return false;
 	conn_count(c, SERVER_late_replies, 1);
-	if (c->gutter && reply->kind != REPLY_ERROR) conn_note_late(c, req, bytes);
+	if (c->gutter && reply->kind != REPLY_ERROR) conn_record_late(c, req, bytes);
 	late_writes_on_reply(c, req);
 	conn_count_resolved(c);
 	if (!(req->flags & REQ_AWAITED) || !req->wants_late) {
@@ -418,7 +418,7 @@ conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct r
 	struct core *core = c->core;
 	conn_pop(c, req);
 	conn_count(c, SERVER_responses, 1);
-	if (!conn_is_awaited(req)) conn_unheard_on_reply(c, bytes.n);
+	if (!conn_is_awaited(req)) conn_async_on_reply(c, bytes.n);
 	if (reply->kind == REPLY_ERROR) {
 		struct slice error = bytes;
 		req = conn_on_error_reply(c, req, &error);
@@ -481,7 +481,7 @@ conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool c
 	if (!info || (!greeting && req->queued_at >= c->sent_bytes)) {
 		log_warn("server %s sent %zu bytes that answer no request",
 			 c->dest->server->spec->ring_name, n);
-		faults_note_reply(c->dest->server->stats, (struct slice){ data, n });
+		faults_record_reply(c->dest->server->stats, (struct slice){ data, n });
 		conn_close(c, ERR_DESYNC);
 		return 0;
 	}
@@ -613,7 +613,7 @@ static void conn_on_event(int fd, short what, void *owner)
 		return;
 	}
 	if (what & IO_WRITE) {
-		conn_note_progress(c, core_now(c->core)); /* the server takes a large request */
+		conn_record_progress(c, core_now(c->core)); /* the server takes a large request */
 		conn_flush(c);
 	}
 	if ((what & IO_READ) && conn_fd(c) >= 0) conn_on_read(c);

@@ -63,7 +63,7 @@ static inline void conn_set_active(struct conn *c, bool active)
 
 /* Call it when the server has made progress without replying, for example by reading part of a
  * large request. The server's silence is then measured from now. */
-static inline void conn_note_progress(struct conn *c, uint64_t now_us)
+static inline void conn_record_progress(struct conn *c, uint64_t now_us)
 {
 	c->activity.owed_us = now_us;
 }
@@ -84,7 +84,7 @@ static inline uint64_t conn_silence_us(const struct conn *c, uint64_t now_us)
 
 /* Returns how long the connection has had no request. Call it periodically: the idle time is
  * measured from the first call that finds the connection idle. */
-static inline uint64_t conn_look_for_idle_us(struct conn *c, uint64_t now_us)
+static inline uint64_t conn_check_idle_us(struct conn *c, uint64_t now_us)
 {
 	if (c->count > 0 || c->activity.idle_from != c->queued_bytes ||
 	    !c->activity.idle_since_us) {

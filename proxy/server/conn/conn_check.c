@@ -26,7 +26,7 @@ static void send_command(struct conn *c, struct conn_check *check, enum resp_id 
 	const struct frame bottom = { .reply = check ? check_on_answer : check_on_loose_answer,
 				      .owner = c->core };
 	struct request *req = conn_queue_own(c, &resp_command_at(id)->op, bottom, head, 0);
-	if (req->info->scripts) conn_look_for_scripts(c, req);
+	if (req->info->scripts) conn_prepare_scripts(c, req);
 	if (check) check->replies_left++;
 }
 

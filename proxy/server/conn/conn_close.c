@@ -136,7 +136,7 @@ void conn_close(struct conn *c, enum err e)
 		d->address_skip++;
 	if (blame && !c->carried) handshake_on_failure(c);
 	if (e != ERR_NONE) conn_record_failure(c);
-	faults_note_close(d->server->stats, e);
+	faults_record_close(d->server->stats, e);
 	conn_on_trouble(c);
 	abandoned_add(c);
 	const bool has_lost_write = late_writes_on_close(c, e);

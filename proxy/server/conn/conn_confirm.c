@@ -34,8 +34,9 @@ struct held_reply {
 	bool is_decided; /* it only waits for the replies before it */
 	/* The request wrote nothing. Its reply is held only because of `reads: confirmed`. */
 	bool has_not_written;
-	/* The primary may never have sent the write to a replica: see early_reply.lacks_copy. */
-	bool lacks_copy;
+	/* The primary may never have sent the write to a replica: see
+	 * early_reply.may_be_unreplicated. */
+	bool may_be_unreplicated;
 };
 
 /* A check, and the replies that it covers. */
@@ -156,7 +157,7 @@ static void share_reply(const struct conn *c, const struct request *req, const s
 	struct early_reply early = { .kind = h->reply.kind,
 				     .hits = h->reply.hits,
 				     .has_not_written = h->has_not_written,
-				     .lacks_copy = h->lacks_copy };
+				     .may_be_unreplicated = h->may_be_unreplicated };
 	if (h->bytes.n > 0) early.buf = buf_hold(&c->core->bufs, h->buf, h->bytes, &early.bytes);
 	c->core->retry.hooks->on_held(req, &early);
 	if (early.buf) buf_unref(early.buf);
@@ -175,11 +176,11 @@ static bool is_overdue(const struct conn *c, const struct request *req)
 	return core_now(c->core) >= req->start_us + RETRY_SILENCE_US;
 }
 
-static void note_missing_replica(const struct conn *c)
+static void record_missing_replica(const struct conn *c)
 {
 	const struct conn_confirm *state = c->confirm;
 	for (uint64_t n = state->held_first; n < state->held_end; n++)
-		held_at(state, n)->lacks_copy = true;
+		held_at(state, n)->may_be_unreplicated = true;
 	conn_confirm_share_held(c);
 }
 
@@ -239,7 +240,7 @@ void conn_confirm_end(struct conn *c, enum err why)
 	struct conn_confirm *state = c->confirm;
 	struct checked_batch *b = NULL, *next = NULL;
 	const bool has_crashed = why == ERR_CLOSED && c->head && !is_overdue(c, c->head);
-	if (c->is_responsive && !has_crashed) note_missing_replica(c);
+	if (c->is_responsive && !has_crashed) record_missing_replica(c);
 	set_lagging(c, false);
 	io_timer_stop(&state->timer);
 	for (; has_held(state); state->held_first++)
@@ -386,8 +387,8 @@ static void batch_decide(struct conn *c, const struct checked_batch *b, enum err
 	if (e == ERR_NONE) {
 		state->lag_until_us = 0;
 	} else if (first < b->end) {
-		dest_doubt_address(c->dest);
-		note_missing_replica(c);
+		dest_recheck_address(c->dest);
+		record_missing_replica(c);
 		conn_on_trouble(c);
 	}
 	for (uint64_t n = first; n < b->end; n++) {
@@ -444,7 +445,7 @@ void conn_confirm_settle(struct conn *c)
 static void recheck_on_open(struct conn *c, const struct checked_batch *b)
 {
 	const struct dest *d = c->dest;
-	if (held_for_us(c) >= RETRY_SILENCE_US) note_missing_replica(c);
+	if (held_for_us(c) >= RETRY_SILENCE_US) record_missing_replica(c);
 	if (!has_waited_enough(c)) return;
 	batch_decide(c, b, ERR_UNCONFIRMED);
 	if (pool_is_coordinated(d->pool->spec) && !dest_lane_is_own(d, c->lane))
@@ -496,7 +497,7 @@ static bool judge(struct conn *c, const struct request *req, struct held_reply *
 	if (outcome_may_be_refusal(req, h->bytes, kind) && req->view && d->pool->has_replicas)
 		h->err = outcome_of_refusal(req, h->bytes, c->core->scripts);
 	if (h->err) {
-		dest_doubt_address(c->dest);
+		dest_recheck_address(c->dest);
 		conn_on_trouble(c);
 		return false;
 	}
@@ -599,7 +600,7 @@ static __attribute__((noinline)) void on_any_reply(struct conn *c, struct reques
 		keep_bytes(c, req, &h);
 		/* If the reply came late, the primary has stalled, and may have lost its replicas
 		 * meanwhile. */
-		h.lacks_copy = is_overdue(c, req);
+		h.may_be_unreplicated = is_overdue(c, req);
 		*hold(c, req, !h.has_not_written) = h;
 		share_reply(c, req, &h);
 		return;

@@ -16,7 +16,7 @@ static void conn_count_refusal(const struct conn *c, const struct request *req, 
 {
 	static const char no_reason[] = "-EXECABORT Transaction discarded because of previous";
 	const struct dest *d = c->dest;
-	const enum fault f = faults_note_reply(d->server->stats, error);
+	const enum fault f = faults_record_reply(d->server->stats, error);
 	if (!req->view || (req->flags & REQ_EXPIRED)) return;
 	/* To move keys between servers, the proxy first tries its own scripts with EVALSHA, and
 	 * falls back to EVAL. So while keys move, a refused EVALSHA is expected, and is not
@@ -31,7 +31,7 @@ static void conn_count_refusal(const struct conn *c, const struct request *req, 
 		faults_count_pool(req->pool->stats, c->core->index, f);
 }
 
-static void conn_note_error(struct conn *c, const struct request *req, struct slice error)
+static void conn_record_error(struct conn *c, const struct request *req, struct slice error)
 {
 	struct dest *d = c->dest;
 	conn_count(c, SERVER_error_replies, 1);
@@ -50,7 +50,7 @@ static void conn_note_error(struct conn *c, const struct request *req, struct sl
 	 * some other client. So forget this connection's id. */
 	conn_drop_server_id(c);
 	d->address_skip = 1; /* another address of the DNS name may be the primary */
-	dest_doubt_address(d);
+	dest_recheck_address(d);
 	conn_retire(c, CONN_OWED_US);
 }
 
@@ -61,8 +61,8 @@ struct request *conn_on_error_reply(struct conn *c, struct request *req, struct 
 	const struct slice error = *reply;
 	const bool is_redirected = d->pool->slots && req->slot &&
 				   redirection_of_request(req, error).kind != REDIRECTION_NONE;
-	if (c->gutter) conn_note_refused(c, req, error);
-	if (!is_redirected) conn_note_error(c, req, error);
+	if (c->gutter) conn_record_refused(c, req, error);
+	if (!is_redirected) conn_record_error(c, req, error);
 	const bool may_not_have_run =
 	    is_redirected || (d->pool->slots && outcome_of_node_refusal(req, error) != ERR_NONE);
 	if (may_not_have_run) req = c->core->retry.hooks->on_refusal(c, req);

@@ -116,7 +116,7 @@ void conn_give_back(const struct conn *c, struct request *req, enum err e)
 		request_fail_later(c->core, req, e, c->dest->server->spec->ring_name);
 }
 
-void conn_note_refused(const struct conn *c, struct request *req, struct slice error)
+void conn_record_refused(const struct conn *c, struct request *req, struct slice error)
 {
 	struct sent_reader reader = sent_reader_of(c);
 	if (req->info->access == OP_WRITE && sent_reader_restore(&reader, c, req))
@@ -125,7 +125,7 @@ void conn_note_refused(const struct conn *c, struct request *req, struct slice e
 	sent_reader_fini(&reader);
 }
 
-void conn_note_late(const struct conn *c, const struct request *req, struct slice reply)
+void conn_record_late(const struct conn *c, const struct request *req, struct slice reply)
 {
 	struct sent_reader reader = sent_reader_of(c);
 	struct request whole = *req;

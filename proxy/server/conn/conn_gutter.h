@@ -58,9 +58,9 @@ bool conn_offer(const struct conn *c, const struct request *req, enum err e);
 void conn_give_back(const struct conn *c, struct request *req, enum err e);
 /* Call it when the server has answered `req` with an error. If `req` is a write, the gutter may
  * record pending deletes for it. */
-void conn_note_refused(const struct conn *c, struct request *req, struct slice error);
+void conn_record_refused(const struct conn *c, struct request *req, struct slice error);
 /* Call it when the server has answered `req` after its timeout, and not with an error. */
-void conn_note_late(const struct conn *c, const struct request *req, struct slice reply);
+void conn_record_late(const struct conn *c, const struct request *req, struct slice reply);
 
 /* Call it when the server is unavailable. Gives back each unanswered request that can be served in
  * another way. */

@@ -12,7 +12,7 @@
  * must be queued before ASKING. */
 static void conn_queue_asking(struct conn *c, const struct request *req)
 {
-	if (req->info->scripts) conn_look_for_scripts(c, req);
+	if (req->info->scripts) conn_prepare_scripts(c, req);
 	conn_queue_own(c, &resp_command_at(RESP_ASKING)->op, request_unheeded(c->core),
 		       SLICE(RESP_REQUEST_ASKING), 0);
 }
@@ -31,7 +31,7 @@ void conn_queue_inspected(struct conn *c, struct request *req)
 	c->has_direct |= may_repeat && !req->is_retry;
 	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
 	struct buf *before = may_repeat ? req->sent_buf : NULL;
-	if (req->info->scripts) conn_look_for_scripts(c, req);
+	if (req->info->scripts) conn_prepare_scripts(c, req);
 	conn_queue_as_it_is(c, req, may_repeat || req->info->keep_sent);
 	if (c->dest->pool->has_local_cache)
 		open_writes_add(&c->writes, c->core, c->dest->pool, c->dest->id, req);
@@ -47,6 +47,6 @@ void conn_queue_kept(struct conn *c, struct request *req)
 		return;
 	}
 	if (c->confirm) conn_confirm_on_queue(c, req);
-	if (req->info->scripts) conn_look_for_scripts(c, req);
+	if (req->info->scripts) conn_prepare_scripts(c, req);
 	conn_queue_as_it_is(c, req, true);
 }

@@ -6,7 +6,7 @@
 #include "proxy/server/conn/conn_confirm.h"
 #include "proxy/server/conn/conn_socket.h"
 
-enum { LOOKS_PER_TIMEOUT = 4, LOOK_MAX_US = 250000 };
+enum { CHECKS_PER_TIMEOUT = 4, CHECK_MAX_US = 250000 };
 
 static uint64_t timeout_us_of(const struct conn *c)
 {
@@ -95,15 +95,15 @@ static void follow_request(struct conn *c, uint64_t delivered, uint64_t now_us)
 		return;
 	c->progress.taken_at = req->queued_at;
 	c->progress.taken_us = now_us;
-	conn_note_progress(c, now_us);
+	conn_record_progress(c, now_us);
 }
 
-void conn_progress_look(struct conn *c, uint64_t now_us)
+void conn_progress_check(struct conn *c, uint64_t now_us)
 {
 	const uint64_t timeout_us = timeout_us_of(c);
 	if (c->state < CONN_READY || !c->head || c->dial.addr.ss.ss_family == AF_UNIX) return;
 	const uint64_t pause_us =
-	    timeout_us ? MIN(timeout_us / LOOKS_PER_TIMEOUT, LOOK_MAX_US) : LOOK_MAX_US;
+	    timeout_us ? MIN(timeout_us / CHECKS_PER_TIMEOUT, CHECK_MAX_US) : CHECK_MAX_US;
 	if (now_us < MAX(c->head->start_us, c->progress.looked_us) + pause_us) return;
 	c->progress.looked_us = now_us;
 	if (c->progress.delivered == c->queued_bytes) return;

@@ -22,7 +22,7 @@
 
 /* Update what is known about the connection. Call it at each timeout check; it queries the kernel
  * only a few times per `timeout_ms`. */
-void conn_progress_look(struct conn *c, uint64_t now_us);
+void conn_progress_check(struct conn *c, uint64_t now_us);
 /* Returns the request that is still being transferred, or NULL. A request counts as being
  * transferred if, within the last `pause_us`, the server has received part of the request, or has
  * sent part of the reply. The function returns only requests for which a client waits. */

@@ -154,7 +154,7 @@ static void look_at(struct conn *c, const struct request *req, uint16_t id, stru
 	}
 }
 
-void conn_look_for_scripts(struct conn *c, const struct request *req)
+void conn_prepare_scripts(struct conn *c, const struct request *req)
 {
 	struct slice rest = req->head;
 	if (resp_command_of(req->info)->group == GROUP_SCRIPTING) {

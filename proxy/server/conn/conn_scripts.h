@@ -19,7 +19,7 @@
 /* Call it before a request with op_info.scripts is queued. Remembers the scripts whose text the
  * request contains, and queues a SCRIPT LOAD for each needed script that the server may not
  * have. */
-void conn_look_for_scripts(struct conn *c, const struct request *req);
+void conn_prepare_scripts(struct conn *c, const struct request *req);
 /* Call it when a request with op_info.scripts has got an error reply. NOSCRIPT means that the
  * server's script cache was flushed, so each script will be loaded again. */
 void conn_on_script_error(struct conn *c, struct slice error);

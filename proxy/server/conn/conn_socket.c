@@ -45,7 +45,7 @@ void conn_socket_hold_name(struct conn *c)
 	c->socket.open_name = open_name_hold(c->dest->server->spec->endpoint.host, &c->dial.addr);
 }
 
-void conn_socket_doubt_name(const struct conn *c)
+void conn_socket_recheck_name(const struct conn *c)
 {
 	open_name_mark_broken(c->socket.open_name);
 }

@@ -32,10 +32,10 @@ enum err conn_socket_open(struct conn *c, io_fn on_event, bool *is_pending_out);
 void conn_socket_on_connected(struct conn *c);
 /* conn_socket_hold_name() records the IP address of this connection. The process can then keep
  * using that address if the server's name disappears from DNS (common/net/open_names.h). Call
- * conn_socket_doubt_name() when the connection has broken. The process then forgets the address,
+ * conn_socket_recheck_name() when the connection has broken. The process then forgets the address,
  * because other connections to that address may be dead too. */
 void conn_socket_hold_name(struct conn *c);
-void conn_socket_doubt_name(const struct conn *c);
+void conn_socket_recheck_name(const struct conn *c);
 void conn_socket_close(struct conn *c);
 /* Tell the kernel how long the connection must survive a network outage. That time depends on the
  * pool's options, so call this again after a reload. */

@@ -90,7 +90,7 @@ struct conn {
 		/* The request.unheard_bytes that it has taken since the server's last answer. */
 		uint64_t sum, largest;
 		uint64_t oldest_at; /* `queued_at` of the oldest request, which an answer changes */
-	} unheard;		    /* private: conn_unheard */
+	} unheard;		    /* private: conn_async */
 	struct {
 		uint64_t since_us;  /* it has had late writes since then; 0: it has none */
 		uint64_t queued_at; /* of the newest one */

@@ -132,7 +132,7 @@ static uint32_t conn_time_out_due(struct conn *c, const struct request *moving, 
 
 static void conn_expire(struct conn *c, uint64_t now_us)
 {
-	conn_progress_look(c, now_us);
+	conn_progress_check(c, now_us);
 	if (c->gutter) conn_look_for_silence(c, now_us);
 	if (dest_can_fail_over(c->dest)) conn_look_for_trouble(c, now_us);
 	const uint64_t timeout_us = c->dest->pool->spec->timeout_ms * 1000ull;
@@ -203,7 +203,7 @@ void conns_on_lookup(struct core *core)
 		if (c->state == CONN_RESOLVING) conn_go_on(c);
 }
 
-bool conns_have_unheard(const struct core *core)
+bool conns_have_async(const struct core *core)
 {
 	const struct conn *c, *next;
 	CONNS_FOREACH_ACTIVE (c, core, next)

@@ -17,7 +17,7 @@ void conns_fini(struct core *core);
 void conns_on_lookup(struct core *core);
 /* True if an asynchronous request, one that no client waits for, is in flight and has not timed
  * out. */
-bool conns_have_unheard(const struct core *core);
+bool conns_have_async(const struct core *core);
 /* Close all connections that are waiting for their server. Their requests fail. */
 void conns_close(struct core *core);
 

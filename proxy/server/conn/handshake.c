@@ -121,7 +121,7 @@ static enum err conn_role_answer(struct dest *d, struct slice reply)
 	/* The server may have lost its last replica since the question. */
 	if (d->server->copy == NULL || d->pool->slots != NULL || is_expected(d, reply))
 		return ERR_NONE;
-	dest_doubt_address(d);
+	dest_recheck_address(d);
 	return ERR_NO_PRIMARY;
 }
 
@@ -139,7 +139,7 @@ static enum err conn_role_answer_node(struct dest *d, struct slice reply)
 	if (d->pool->slots == NULL || !d->pool->slots->are_known ||
 	    !is_other_node(d->server->copy, reply))
 		return ERR_NONE;
-	dest_doubt_address(d);
+	dest_recheck_address(d);
 	return ERR_NO_PRIMARY;
 }
 
@@ -399,7 +399,7 @@ enum err handshake_on_reply(struct conn *c, struct slice bytes, const struct rep
 	struct dest *d = c->dest;
 	const enum handshake_step step = handshake_step_of(d->pool->spec, d->server->spec, h->info);
 	/* A server that answers each step makes progress. A probe waits for all of them. */
-	conn_note_progress(c, core_now(c->core));
+	conn_record_progress(c, core_now(c->core));
 	c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
 	conn_report(c, CONN_GOT_GREETING);
 	if (h->is_selecting) return conn_on_select(c, bytes);
@@ -409,9 +409,9 @@ enum err handshake_on_reply(struct conn *c, struct slice bytes, const struct rep
 	}
 	quirks_see_error(d->pool, d->server, bytes);
 	/* Of a step that may be left out, an error is no REPLY_ERROR. */
-	const enum fault f = faults_note_reply(d->server->stats, bytes);
+	const enum fault f = faults_record_reply(d->server->stats, bytes);
 	if (f == FAULT_NOPERM && step == HANDSHAKE_NEEDED && h->question == CONN_ASKS_NOTHING)
-		faults_note_no_right(d->server->stats);
+		faults_record_no_right(d->server->stats);
 	/* The server is about to hang up, and this step is not the reason. */
 	if (f == FAULT_MAXCLIENTS || f == FAULT_DENIED) return ERR_CLOSED;
 	/* A coordinator knows the connections of a proxy by their name. */

@@ -119,7 +119,7 @@ void instance_link_close(struct instance_link *l)
 	l->cause = WAIT_WITHOUT_CAUSE;
 }
 
-void instance_link_doubt(struct instance_link *l)
+void instance_link_suspect(struct instance_link *l)
 {
 	if (l->process != 0 && server_conn_asked(l->conn) == 0)
 		server_conn_command(l->conn, NULL, NULL, "PING");

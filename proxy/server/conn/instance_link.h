@@ -40,6 +40,6 @@ void instance_link_open(struct instance_link *l, const struct dest *d, const str
 void instance_link_close(struct instance_link *l);
 /* Call it when the link seems not to work. A silent connection is then replaced after a few
  * seconds, and a refused link asks again, at most once in 10 s. */
-void instance_link_doubt(struct instance_link *l);
+void instance_link_suspect(struct instance_link *l);
 
 #endif

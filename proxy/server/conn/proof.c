@@ -133,7 +133,7 @@ void proof_on_wait(struct prover *p, struct proof *proof)
 {
 	const enum wait_cause cause = cause_of_wait(p, proof->conn);
 	if (cause != WAIT_WITHOUT_CAUSE)
-		wait_watch_note(&p->dest->server->stats->wait_watch, cause);
+		wait_watch_record(&p->dest->server->stats->wait_watch, cause);
 	proof_decide(p, proof, PROOF_GIVEN);
 }
 
@@ -252,9 +252,9 @@ static void side_on_ready(struct instance_link *l)
 	side_wait(l->owner);
 }
 
-static void prover_doubt_replicas(struct prover *p)
+static void prover_suspect_replicas(struct prover *p)
 {
-	for (uint32_t i = 0; i < p->replica_count; i++) instance_link_doubt(&p->replicas[i]);
+	for (uint32_t i = 0; i < p->replica_count; i++) instance_link_suspect(&p->replicas[i]);
 }
 
 void proof_on_answered(struct prover *p, struct proof *proof)
@@ -263,7 +263,7 @@ void proof_on_answered(struct prover *p, struct proof *proof)
 	if (proof->number == 0 || (proof->is_published && !p->is_late)) return;
 	if (!proof_needs_own_wait(p, proof)) side_open(p, proof->conn);
 	side_wait(p);
-	prover_doubt_replicas(p);
+	prover_suspect_replicas(p);
 }
 
 void prover_on_late(struct prover *p, const struct conn *c)
@@ -271,7 +271,7 @@ void prover_on_late(struct prover *p, const struct conn *c)
 	p->is_late = true;
 	side_open(p, c);
 	side_wait(p);
-	prover_doubt_replicas(p);
+	prover_suspect_replicas(p);
 }
 
 /* --- the links ----------------------------------------------------------------------------- */

@@ -253,12 +253,12 @@ struct health_step health_end_probes(struct health *h, struct health_input in, b
 	return step;
 }
 
-bool health_on_probing_request(struct health *h, struct health_input in, bool is_unheard)
+bool health_on_probing_request(struct health *h, struct health_input in, bool is_async)
 {
 	/* If the pool ejects servers, each request may probe without a pause. As in twemproxy, each
 	 * failed attempt then counts towards the ejection. */
 	const uint64_t pause_us = in.policy->ejects ? 0 : TRY_AGAIN_US;
-	if (in.is_probing || in.now_us < (is_unheard ? h->tried_us : h->failed_us) + pause_us)
+	if (in.is_probing || in.now_us < (is_async ? h->tried_us : h->failed_us) + pause_us)
 		return false;
 	/* A failed probe doubles the delay. Halve the delay now, so that this extra probe does not
 	 * make the regular ones rarer. */

@@ -158,7 +158,7 @@ static inline bool health_lets_requests_probe(const struct health *h,
  * `is_unheard` means that no client waits for the reply. If such a request fails, it is lost,
  * because no client knows to repeat it. So for such a request the pause ends earlier: the pause is
  * measured from the start of the last probe, not from the last failure. */
-bool health_on_probing_request(struct health *h, struct health_input in, bool is_unheard);
+bool health_on_probing_request(struct health *h, struct health_input in, bool is_async);
 /* Call it when a delete has failed at once, because the server is down. */
 struct health_step health_on_refused_delete(struct health *h, struct health_input in);
 

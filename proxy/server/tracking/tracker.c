@@ -99,7 +99,7 @@ static void tracker_on_answer(void *ctx, const struct server_answer *a)
 	 * key. */
 	const bool is_elsewhere = t->link.is_open && !a->why && t->link.dest->pool->slots &&
 				  redirection_read(a->bytes).kind != REDIRECTION_NONE;
-	if (is_elsewhere) dest_doubt_role(t->link.dest);
+	if (is_elsewhere) dest_recheck_role(t->link.dest);
 	if (!is_forbidden && !is_elsewhere && !report_link_accepts(&t->link, a)) return;
 	t->answer_count++;
 	struct tracked_key *key = TAILQ_FIRST(&t->asked);

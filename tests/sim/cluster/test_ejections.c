@@ -384,7 +384,7 @@ START_TEST(a_machine_dies_with_its_server_and_its_agent)
 }
 END_TEST
 
-START_TEST(a_successor_knows_whose_keys_have_old_copies)
+START_TEST(a_successor_knows_whose_keys_have_stale_copies)
 {
 	begin(&changes[2]);
 	kill_server(0);
@@ -456,7 +456,7 @@ int main(void)
 	tcase_add_test(t, what_a_host_writes_to_stand_ins_after_a_return_is_swept);
 	tcase_add_loop_test(t, limits_that_a_spec_states_count_dead_servers_too, 0, 3);
 	tcase_add_loop_test(t, a_machine_dies_with_its_server_and_its_agent, 0, 2);
-	tcase_add_test(t, a_successor_knows_whose_keys_have_old_copies);
+	tcase_add_test(t, a_successor_knows_whose_keys_have_stale_copies);
 	tcase_add_test(t, a_restart_pauses_no_move);
 	tcase_add_test(t, keys_move_on_when_a_host_goes);
 	suite_add_tcase(s, t);

@@ -263,7 +263,7 @@ START_TEST(test_nobody_is_promoted_if_writes_could_be_lost)
 	fail_primary();
 	if (_i == 1) SET(b->view.role.process, "restarted");
 	c.record.alone = _i == 2;
-	c.record.is_doubted = _i == 3;
+	c.record.is_unverified = _i == 3;
 	ck_assert_int_eq(next(), STEP_NONE);
 	ck_assert(c.needs_operator);
 	ck_assert_ptr_nonnull(strstr(c.why, "twinringctl promote p s0 --lose-writes"));
@@ -363,14 +363,14 @@ END_TEST
 
 START_TEST(test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer)
 {
-	c.record.is_doubted = true;
+	c.record.is_unverified = true;
 	silence(b);
 	pass(10 * SECOND_US);
 	ck_assert_int_eq(next(), STEP_NONE);
 	b->is_answering = true;
 	b->failing_us = 0;
 	expect(STEP_RECORD, NULL);
-	ck_assert(c.record.alone && !c.record.is_doubted);
+	ck_assert(c.record.alone && !c.record.is_unverified);
 }
 END_TEST
 
@@ -492,7 +492,7 @@ START_TEST(test_the_replica_with_the_most_does_not_always_lead)
 	b->view.traits.persists = _i != 1;
 	if (_i == 2) primary_record_add_damaged(&c.record, b->address);
 	if (_i == 3) silence(d);
-	if (_i == 4) c.record.is_doubted = true, SET(b->view.label.process, "unlisted");
+	if (_i == 4) c.record.is_unverified = true, SET(b->view.label.process, "unlisted");
 	if (_i == 5) c.record.alone = true, a->view.has_label = false, a->view.key_count = 0;
 	pass(3 * SECOND_US);
 	ck_assert_int_eq(next(), STEP_NONE);

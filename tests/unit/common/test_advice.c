@@ -46,8 +46,8 @@ static const char replicated[] =
 
 START_TEST(a_fault_is_about_the_present_primary)
 {
-	json_t *copies = json_loads(replicated, 0, NULL);
-	const struct diagnosis_context scene = { .name = "p", .replicated = copies };
+	json_t *instances = json_loads(replicated, 0, NULL);
+	const struct diagnosis_context scene = { .name = "p", .replicated = instances };
 	json_t *fault = json_pack("{s:s, s:s, s:s, s:s}", "error", "BUSY", "server", "s", "address",
 				  "h:1", "primary", "h:1");
 	ck_assert(diagnosis_is_outdated(&scene, fault));
@@ -63,7 +63,7 @@ START_TEST(a_fault_is_about_the_present_primary)
 			 "s has no replica that confirms writes in time (too slow: h:3)");
 	json_decref(sentence);
 	json_decref(fault);
-	json_decref(copies);
+	json_decref(instances);
 }
 END_TEST
 

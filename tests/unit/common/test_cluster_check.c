@@ -181,7 +181,7 @@ static const struct {
 	{ ROUTE("FailoverRoute", BOTH), true },
 };
 
-START_TEST(a_cluster_is_no_copy_in_a_file)
+START_TEST(a_cluster_is_no_replica_in_a_file)
 {
 	char *text =
 	    xasprintf("listeners: [{listen: '127.0.0.1:1', pool: c}]\n"
@@ -204,7 +204,7 @@ START_TEST(a_cluster_is_no_copy_in_a_file)
 }
 END_TEST
 
-START_TEST(a_copy_cannot_become_a_cluster)
+START_TEST(a_replica_cannot_become_a_cluster)
 {
 	json_t *named = json_pack("{s:o}", "r", json_loads(routes[_i].route, 0, NULL));
 	struct spec *copy = good("c", CACHE SEED), *other = good("other", CACHE SEED);
@@ -228,8 +228,8 @@ int main(void)
 	tcase_add_test(tc, a_spec_with_all_its_values_is_read_back);
 	tcase_add_test(tc, other_seeds_are_the_same_ring);
 	tcase_add_test(tc, a_cluster_takes_over_for_no_pool);
-	tcase_add_loop_test(tc, a_cluster_is_no_copy_in_a_file, 0, COUNT(routes));
-	tcase_add_loop_test(tc, a_copy_cannot_become_a_cluster, 0, COUNT(routes));
+	tcase_add_loop_test(tc, a_cluster_is_no_replica_in_a_file, 0, COUNT(routes));
+	tcase_add_loop_test(tc, a_replica_cannot_become_a_cluster, 0, COUNT(routes));
 	suite_add_tcase(s, tc);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

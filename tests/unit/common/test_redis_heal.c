@@ -21,7 +21,7 @@ static const struct rule_case {
 	struct {
 		uint32_t holder, named;
 		unsigned kinds;
-	} notes[4];
+	} hints[4];
 	uint32_t proven, likely;
 } cases[] = {
 	/* clang-format off */
@@ -73,14 +73,14 @@ START_TEST(the_source_has_all_writes)
 	struct heal_evidence e = c->e;
 	bool is_majority;
 	e.seen = 7;
-	for (size_t i = 0; i < 4 && c->notes[i].kinds != 0; i++)
-		heal_evidence_add(&e, c->notes[i].holder, c->notes[i].named, c->notes[i].kinds);
+	for (size_t i = 0; i < 4 && c->hints[i].kinds != 0; i++)
+		heal_evidence_add(&e, c->hints[i].holder, c->hints[i].named, c->hints[i].kinds);
 	ck_assert_msg(heal_proven_source(&e) == c->proven, "proof: %s", c->name);
 	ck_assert_msg(heal_likely_source(&e, BOTH, &is_majority) == c->likely, "vote: %s", c->name);
 }
 END_TEST
 
-START_TEST(a_doubt_does_not_stop_a_majority)
+START_TEST(an_unverified_replica_does_not_stop_a_majority)
 {
 	struct heal_evidence e = { .digests = { 1, 2, 2 }, .seen = 7 };
 	bool is_majority;
@@ -92,7 +92,7 @@ START_TEST(a_doubt_does_not_stop_a_majority)
 }
 END_TEST
 
-START_TEST(only_a_note_of_this_run_is_proof)
+START_TEST(only_a_hint_of_this_run_is_proof)
 {
 	const struct slice run = SLICE("0123abcd9999");
 	ck_assert_uint_eq(heal_hint_kinds(SLICE("34:mwd-0123abcd-x1"), run), DEL);
@@ -111,8 +111,8 @@ int main(void)
 	Suite *s = suite_create("redis_heal");
 	TCase *c = tcase_create("rule");
 	tcase_add_loop_test(c, the_source_has_all_writes, 0, sizeof(cases) / sizeof(cases[0]));
-	tcase_add_test(c, a_doubt_does_not_stop_a_majority);
-	tcase_add_test(c, only_a_note_of_this_run_is_proof);
+	tcase_add_test(c, an_unverified_replica_does_not_stop_a_majority);
+	tcase_add_test(c, only_a_hint_of_this_run_is_proof);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

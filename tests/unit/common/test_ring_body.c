@@ -80,7 +80,7 @@ START_TEST(a_body_with_replicas_has_format_3)
 	ck_assert(
 	    slice_begins(scratch_slice(&body), SLICE("{\"checksum\":\"format-3-needs-0.2.0:")));
 	good();
-	ck_assert(server_copies_equal(&topology->pools[0].servers[0], &spec->pool->servers[0]));
+	ck_assert(server_instances_equal(&topology->pools[0].servers[0], &spec->pool->servers[0]));
 }
 END_TEST
 

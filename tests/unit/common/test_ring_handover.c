@@ -11,7 +11,7 @@ enum { SERVERS = 200 };
 
 static bool reported[SERVERS][SERVERS];
 
-static void note(void *ctx, uint32_t from, uint32_t to)
+static void record_handover(void *ctx, uint32_t from, uint32_t to)
 {
 	(void)ctx;
 	reported[from][to] = true;
@@ -35,7 +35,7 @@ START_TEST(every_arc_counts)
 	struct ring *to = ring_of(RING_KETAMA_WAYFAIR, SERVERS);
 	bool gives[SERVERS] = { false };
 	memset(reported, 0, sizeof(reported));
-	ring_handover_each(from, to, note, NULL);
+	ring_handover_each(from, to, record_handover, NULL);
 	for (uint32_t i = 0; i < to->point_count; i++)
 		if (to->owners[i] == SERVERS - 1) gives[ring_owner(from, to->points[i])] = true;
 	uint32_t wrong = 0;
@@ -57,7 +57,7 @@ START_TEST(the_pairs_are_those_of_real_keys)
 		static bool seen[SERVERS][SERVERS];
 		memset(seen, 0, sizeof(seen));
 		memset(reported, 0, sizeof(reported));
-		ring_handover_each(from, to, note, NULL);
+		ring_handover_each(from, to, record_handover, NULL);
 		for (uint32_t i = 0; i < 20000; i++) {
 			char text[32];
 			const int n = snprintf(text, sizeof(text), "%u:user", i);

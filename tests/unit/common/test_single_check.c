@@ -162,7 +162,7 @@ START_TEST(a_file_gives_it_no_servers_from_dns)
 }
 END_TEST
 
-START_TEST(it_is_no_copy_that_proxies_heal)
+START_TEST(it_is_no_replica_that_proxies_heal)
 {
 	check_file(LISTENERS "pools:\n"
 			     "  one: {protocol: redis, distribution: single, servers: ['a:1']}\n"
@@ -185,7 +185,7 @@ int main(void)
 	tcase_add_loop_test(tc, no_other_pool_uses_its_server, 0, COUNT(neighbours));
 	tcase_add_test(tc, the_same_holds_in_a_file_of_twemproxy);
 	tcase_add_test(tc, a_file_gives_it_no_servers_from_dns);
-	tcase_add_test(tc, it_is_no_copy_that_proxies_heal);
+	tcase_add_test(tc, it_is_no_replica_that_proxies_heal);
 	suite_add_tcase(s, tc);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

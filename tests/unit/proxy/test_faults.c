@@ -87,7 +87,7 @@ static enum fault second(uint64_t worked, uint64_t writes, uint64_t failed, enum
 	counts.pool_writes += writes;
 	counts.failed = stats_server_sum(server, SERVER_failed_requests);
 	seconds++;
-	faults_look(server->faults, counts, seconds * SECOND_US, WALL_MS + seconds * 1000);
+	faults_check(server->faults, counts, seconds * SECOND_US, WALL_MS + seconds * 1000);
 	return server->faults->fault;
 }
 
@@ -122,7 +122,7 @@ END_TEST
 
 START_TEST(a_refused_greeting_names_the_fault)
 {
-	faults_note_reply(server, SLICE("-LOADING Redis is loading the dataset in memory\r\n"));
+	faults_record_reply(server, SLICE("-LOADING Redis is loading the dataset in memory\r\n"));
 	faults_count_unanswered(server, 0, ERR_CONNECT);
 	ck_assert_int_eq(second(0, 0, 0, FAULT_NONE), FAULT_LOADING);
 }
@@ -130,18 +130,18 @@ END_TEST
 
 START_TEST(a_server_that_turns_connections_away_is_not_dead)
 {
-	faults_note_reply(server, SLICE("-ERR max number of clients reached\r\n"));
+	faults_record_reply(server, SLICE("-ERR max number of clients reached\r\n"));
 	faults_count_unanswered(server, 0, ERR_TKO);
 	ck_assert_int_eq(second(0, 0, 0, FAULT_NONE), FAULT_MAXCLIENTS);
-	faults_note_close(server, ERR_REFUSED);
+	faults_record_close(server, ERR_REFUSED);
 	ck_assert_int_eq(faults_last_refusal(server), FAULT_NONE);
 }
 END_TEST
 
 static bool is_fault_after(struct refusals *r, int requests, uint64_t at_s)
 {
-	for (int i = 0; i < requests; i++) refusals_note_error(r, ERR_CROSS_SLOT);
-	refusals_look(r, at_s * SECOND_US, WALL_MS);
+	for (int i = 0; i < requests; i++) refusals_record_error(r, ERR_CROSS_SLOT);
+	refusals_check(r, at_s * SECOND_US, WALL_MS);
 	return refusals_since_ms(r, FAULT_SPREAD_KEYS) != 0;
 }
 
@@ -155,9 +155,9 @@ START_TEST(the_proxys_refusals_count_when_they_go_on)
 	ck_assert(!is_fault_after(&r, 0, 161));
 	for (int i = 1; i < REFUSALS_LEAST; i++)
 		ck_assert(!is_fault_after(&r, 1, 200 + (uint64_t)i));
-	refusals_note_reply(&r, SLICE("-ERR unknown command 'x', with args beginning with: "
-				      "': allow_flush is off for this pool'\r\n"));
-	ck_assert_uint_eq(r.runs[FAULT_NO_FLUSH - FAULT_FIRST_RULE].noted, 0);
+	refusals_record_reply(&r, SLICE("-ERR unknown command 'x', with args beginning with: "
+					"': allow_flush is off for this pool'\r\n"));
+	ck_assert_uint_eq(r.runs[FAULT_NO_FLUSH - FAULT_FIRST_RULE].recorded, 0);
 }
 END_TEST
 

@@ -21,7 +21,7 @@ static int read_for(int seconds, int found, int missed)
 		hits += (uint64_t)found;
 		misses += (uint64_t)missed;
 		now_s++;
-		hit_watch_look(&watch, hits, misses, now_s * 1000000, now_s * 1000);
+		hit_watch_check(&watch, hits, misses, now_s * 1000000, now_s * 1000);
 		collapsed += watch.is_collapsed;
 	}
 	return collapsed;

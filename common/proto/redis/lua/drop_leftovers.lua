@@ -10,7 +10,7 @@ local cursor = ARGV[2]
 --include parts/digits.lua
 --include parts/drop_run_ids.lua
 --include parts/exists.lua
---include parts/half_copy.lua
+--include parts/partial_copy.lua
 
 local EPOCHS = 16
 local USUAL_STEPS = 40 -- of a transition

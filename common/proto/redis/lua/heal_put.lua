@@ -3,7 +3,7 @@
 -- its name, the state that it must have or '*', the source's rack or '', a dump or '' to delete it,
 -- and its lifetime. Returns for each key 1, 0 if it was left alone, or an error text.
 --include parts/heal_kinds.lua
---include parts/heal_note_of.lua
+--include parts/heal_hint_of.lua
 --include parts/heal_open.lua
 --include parts/heal_run_id.lua
 --include parts/heal_state.lua

@@ -1,5 +1,5 @@
 -- Sets the server's mark, unless it has a later one. At a store's target it also notes which
--- process has taken the mark first: see note_run_id.lua.
+-- process has taken the mark first: see record_run_id.lua.
 local epoch_key = KEYS[1]
 local label_key = KEYS[2]
 local run_key = KEYS[3] -- or nil

@@ -2,7 +2,7 @@
 local key = KEYS[1]
 
 --include parts/move.lua
---include parts/half_copy.lua
+--include parts/partial_copy.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
 if not move then

@@ -4,7 +4,7 @@ local scan_cursor = ARGV[3]
 
 --include parts/move.lua
 --include parts/exists.lua
---include parts/half_copy.lua
+--include parts/partial_copy.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
 if not move then

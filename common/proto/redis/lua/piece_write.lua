@@ -15,7 +15,7 @@ local first_command = 10 -- its place in ARGV
 --include parts/move.lua
 --include parts/wrong_records.lua
 --include parts/lengths.lua
---include parts/half_copy.lua
+--include parts/partial_copy.lua
 --include parts/settle.lua
 --include parts/run_piece.lua
 

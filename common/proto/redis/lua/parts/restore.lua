@@ -1,4 +1,4 @@
---include parts/half_copy.lua
+--include parts/partial_copy.lua
 --include parts/settle.lua
 
 -- At the target. `value` is a dump, or '' if the source has no such key. `left_ms` is negative for

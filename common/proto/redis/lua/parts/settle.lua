@@ -1,7 +1,7 @@
 --include parts/exists.lua
 --include parts/kept_name.lua
 --include parts/date_in.lua
---include parts/half_copy.lua
+--include parts/partial_copy.lua
 --include parts/report_absence.lua
 --include parts/write_even_if_full.lua
 

@@ -1,5 +1,5 @@
-/* notices.h - queues the invalidations for a client with CLIENT TRACKING, and sends them at the
- * right moment.
+/* invalidations.h - queues the invalidations for a client with CLIENT TRACKING, and sends them at
+ * the right moment.
  *
  * A report is an invalidation that a server sends to the proxy. A notice is an invalidation that
  * the proxy sends to a client.
@@ -15,36 +15,37 @@
  * Errors:    if BCAST or scripts cause too many notices, the queued notices are replaced by one
  *            notice for all keys. A client that does not read its notices is disconnected.
  */
-#ifndef TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
-#define TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
+#ifndef TWINRING_PROXY_REDIS_TRACKING_INVALIDATIONS_H
+#define TWINRING_PROXY_REDIS_TRACKING_INVALIDATIONS_H
 
 #include "proxy/redis/tracking/tracking_state.h"
 
 #define INVALIDATE_CHANNEL "__redis__:invalidate"
 #define ALL_KEYS	   SLICE("_\r\n") /* a RESP nil, which stands for all keys */
 
-enum notice_cause {
-	NOTICE_REPORTED,
+enum invalidation_cause {
+	INVALIDATION_REPORTED,
 	/* The proxy creates the notice itself, because of the command that the client is starting.
 	 * For example, the command writes a key that the client may have cached. The notice is sent
 	 * right after the command's reply. */
-	NOTICE_OF_COMMAND,
-	NOTICE_OF_WAIT, /* like NOTICE_OF_COMMAND; sent when the blocking command has ended */
+	INVALIDATION_OF_COMMAND,
+	/* like INVALIDATION_OF_COMMAND; sent when the blocking command has ended */
+	INVALIDATION_OF_WAIT,
 };
 
 /* Invalidate one key, or all keys. These two functions only queue the notice, so any callback may
  * call them. `key` is the name that the client uses, without its database's prefix. */
-void notice_key(struct tracking *t, struct slice key, enum notice_cause cause);
-void notice_all(struct tracking *t, enum notice_cause cause);
+void invalidate_key(struct tracking *t, struct slice key, enum invalidation_cause cause);
+void invalidate_all(struct tracking *t, enum invalidation_cause cause);
 /* Returns the start time of the client's oldest unanswered request, or UINT64_MAX if there is
  * none. */
-uint64_t notices_open_since_us(const struct tracking *t);
-/* Finds the notices whose cause is NOTICE_OF_COMMAND, and puts each into the client's queue of
- * replies, directly after the reply to its command. Call it before the client's next command
+uint64_t invalidations_open_since_us(const struct tracking *t);
+/* Finds the notices whose cause is INVALIDATION_OF_COMMAND, and puts each into the client's queue
+ * of replies, directly after the reply to its command. Call it before the client's next command
  * begins. */
-void notices_place(struct tracking *t);
+void invalidations_place(struct tracking *t);
 /* Call it before the clients' output is sent. Writes the notices that are due. May close
  * clients. */
-void notices_send(struct worker *w);
+void invalidations_send(struct worker *w);
 
 #endif

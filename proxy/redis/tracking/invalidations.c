@@ -1,33 +1,33 @@
-#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/invalidations.h"
 
 #include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/tracking/redirect.h"
 #include "proxy/session/replies.h"
 
-enum { NOTICES_MAX_BYTES = 1 << 20, KEPT_BYTES = 1024 };
+enum { INVALIDATIONS_MAX_BYTES = 1 << 20, KEPT_BYTES = 1024 };
 
 /* A record in tracking.notices. It is followed by a bulk string with the key, or by ALL_KEYS. */
-struct notice {
+struct invalidation {
 	/* The notice waits for the replies to requests that began by this time. */
 	uint64_t after_us;
 	uint64_t ahead_us; /* if it still waits at this time, a copy is sent ahead of the replies */
 	size_t bytes;
 	bool is_of_command;
-	bool is_placed; /* notices_place() has already queued it behind a reply */
+	bool is_placed; /* invalidations_place() has already queued it behind a reply */
 };
 
-static void add(struct tracking *t, struct slice key, enum notice_cause cause)
+static void add(struct tracking *t, struct slice key, enum invalidation_cause cause)
 {
-	struct notice n = { .after_us = t->used_us,
-			    .ahead_us = tracking_now(t) + TRACKING_TICK_US,
-			    .is_of_command = cause == NOTICE_OF_COMMAND };
-	const size_t at = t->notices.n;
-	scratch_put(&t->notices, &n, sizeof(n));
-	if (key.p) resp_put_bulk(&t->notices, key);
-	else scratch_puts(&t->notices, ALL_KEYS);
-	n.bytes = t->notices.n - at - sizeof(n);
-	memcpy(t->notices.p + at, &n, sizeof(n));
+	struct invalidation n = { .after_us = t->used_us,
+				  .ahead_us = tracking_now(t) + TRACKING_TICK_US,
+				  .is_of_command = cause == INVALIDATION_OF_COMMAND };
+	const size_t at = t->invalidations.n;
+	scratch_put(&t->invalidations, &n, sizeof(n));
+	if (key.p) resp_put_bulk(&t->invalidations, key);
+	else scratch_puts(&t->invalidations, ALL_KEYS);
+	n.bytes = t->invalidations.n - at - sizeof(n);
+	memcpy(t->invalidations.p + at, &n, sizeof(n));
 	metric_add(&t->metrics[POOL_tracking_invalidations], 1);
 	tracking_mark_due(t);
 }
@@ -36,32 +36,34 @@ static void add(struct tracking *t, struct slice key, enum notice_cause cause)
  * `ahead_us` from the oldest queued notice. With newer times, each replacement would postpone the
  * notice again. If a request stalled while keys kept changing, the client would then never get the
  * notice. */
-static void drop_later_notices(struct tracking *t)
+static void drop_later_invalidations(struct tracking *t)
 {
-	struct notice n;
-	memcpy(&n, t->notices.p, sizeof(n));
-	n = (struct notice){ .after_us = n.after_us, .ahead_us = n.ahead_us, .bytes = ALL_KEYS.n };
-	scratch_clear(&t->notices);
-	scratch_put(&t->notices, &n, sizeof(n));
-	scratch_puts(&t->notices, ALL_KEYS);
+	struct invalidation n;
+	memcpy(&n, t->invalidations.p, sizeof(n));
+	n = (struct invalidation){ .after_us = n.after_us,
+				   .ahead_us = n.ahead_us,
+				   .bytes = ALL_KEYS.n };
+	scratch_clear(&t->invalidations);
+	scratch_put(&t->invalidations, &n, sizeof(n));
+	scratch_puts(&t->invalidations, ALL_KEYS);
 	t->placed_bytes = 0;
 }
 
-void notice_all(struct tracking *t, enum notice_cause cause)
+void invalidate_all(struct tracking *t, enum invalidation_cause cause)
 {
-	if (t->notices.n > NOTICES_MAX_BYTES) drop_later_notices(t);
+	if (t->invalidations.n > INVALIDATIONS_MAX_BYTES) drop_later_invalidations(t);
 	t->generation++;
 	add(t, (struct slice){ 0 }, cause);
 }
 
 /* With BCAST, or after a script that may have read undeclared keys, a client also gets notices for
- * keys that it has not read. This function applies NOTICES_MAX_BYTES only to such clients. For
- * other clients, `tracking_max` and `pipeline_max` already limit the notices. */
-void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
+ * keys that it has not read. This function applies INVALIDATIONS_MAX_BYTES only to such clients.
+ * For other clients, `tracking_max` and `pipeline_max` already limit the notices. */
+void invalidate_key(struct tracking *t, struct slice key, enum invalidation_cause cause)
 {
-	if (cause == NOTICE_OF_WAIT) resp_put_bulk(&t->after_wait, key);
-	else if (t->notices.n > NOTICES_MAX_BYTES && !LIST_EMPTY(&t->listenings))
-		notice_all(t, cause);
+	if (cause == INVALIDATION_OF_WAIT) resp_put_bulk(&t->after_wait, key);
+	else if (t->invalidations.n > INVALIDATIONS_MAX_BYTES && !LIST_EMPTY(&t->listenings))
+		invalidate_all(t, cause);
 	else add(t, key, cause);
 	tracking_mark_due(t);
 }
@@ -69,15 +71,15 @@ void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
 static void end_wait(struct tracking *t)
 {
 	for (struct slice keys = scratch_slice(&t->after_wait); keys.n > 0;)
-		notice_key(t, resp_text(resp_next_value(&keys)), NOTICE_OF_COMMAND);
+		invalidate_key(t, resp_text(resp_next_value(&keys)), INVALIDATION_OF_COMMAND);
 	scratch_fini(&t->after_wait);
 }
 
 /* Reads the notice at offset `at` into *out, and returns its key. */
-static struct slice read_notice(const struct tracking *t, size_t at, struct notice *out)
+static struct slice read_invalidation(const struct tracking *t, size_t at, struct invalidation *out)
 {
-	memcpy(out, t->notices.p + at, sizeof(*out));
-	return (struct slice){ t->notices.p + at + sizeof(*out), out->bytes };
+	memcpy(out, t->invalidations.p + at, sizeof(*out));
+	return (struct slice){ t->invalidations.p + at + sizeof(*out), out->bytes };
 }
 
 static void put_message(struct scratch *out, uint8_t dialect, struct slice key)
@@ -105,23 +107,23 @@ static void put_behind_replies(struct client_conn *c, const struct scratch *text
 	client_push_text(c, &resp_command_at(RESP_CLIENT_TRACKING)->op, scratch_slice(text));
 }
 
-void notices_place(struct tracking *t)
+void invalidations_place(struct tracking *t)
 {
 	struct client_conn *c = t->client;
 	struct scratch text = { 0 };
-	struct notice n;
+	struct invalidation n;
 	if (t->after_wait.n > 0 && !c->waiter) end_wait(t);
-	/* Leave the notices to notices_send() if they are redirected, if the client speaks RESP2,
-	 * or if an EXEC is still in progress. Such an EXEC may still queue more results, and a
-	 * notice must not come between them. */
+	/* Leave the notices to invalidations_send() if they are redirected, if the client speaks
+	 * RESP2, or if an EXEC is still in progress. Such an EXEC may still queue more results, and
+	 * a notice must not come between them. */
 	if (t->mode.redirect || c->session.resp != 3 || ((c->holds & HOLD_STEPS) && c->last))
 		return;
-	for (; t->placed_bytes < t->notices.n; t->placed_bytes += sizeof(n) + n.bytes) {
-		const struct slice key = read_notice(t, t->placed_bytes, &n);
+	for (; t->placed_bytes < t->invalidations.n; t->placed_bytes += sizeof(n) + n.bytes) {
+		const struct slice key = read_invalidation(t, t->placed_bytes, &n);
 		if (!n.is_of_command) continue;
 		put_message(&text, 3, key);
 		n.is_placed = true;
-		memcpy(t->notices.p + t->placed_bytes, &n, sizeof(n));
+		memcpy(t->invalidations.p + t->placed_bytes, &n, sizeof(n));
 	}
 	put_behind_replies(c, &text);
 	scratch_fini(&text);
@@ -129,7 +131,7 @@ void notices_place(struct tracking *t)
 
 /* A blocking command that is waiting, such as BLPOP, does not count as unanswered. It is always the
  * client's last request, so if it is also the oldest, there is no other. */
-uint64_t notices_open_since_us(const struct tracking *t)
+uint64_t invalidations_open_since_us(const struct tracking *t)
 {
 	const struct client_conn *c = t->client;
 	if (!c->last || (c->waiter && c->in_flight == 1)) return UINT64_MAX;
@@ -140,11 +142,11 @@ uint64_t notices_open_since_us(const struct tracking *t)
  * replies stay in the queue. */
 static void take_due(struct tracking *t, struct scratch *keys)
 {
-	const uint64_t open_us = notices_open_since_us(t), now_us = tracking_now(t);
+	const uint64_t open_us = invalidations_open_since_us(t), now_us = tracking_now(t);
 	size_t done = 0;
-	struct notice n;
-	for (size_t at = 0; at < t->notices.n; at += sizeof(n) + n.bytes) {
-		const struct slice key = read_notice(t, at, &n);
+	struct invalidation n;
+	for (size_t at = 0; at < t->invalidations.n; at += sizeof(n) + n.bytes) {
+		const struct slice key = read_invalidation(t, at, &n);
 		if (n.after_us < open_us) {
 			if (!n.is_placed) scratch_puts(keys, key);
 			done = at + sizeof(n) + n.bytes;
@@ -153,11 +155,11 @@ static void take_due(struct tracking *t, struct scratch *keys)
 		if (at == done && now_us < n.ahead_us) break;
 		scratch_puts(keys, key);
 		n.ahead_us = now_us + TRACKING_TICK_US;
-		memcpy(t->notices.p + at, &n, sizeof(n));
+		memcpy(t->invalidations.p + at, &n, sizeof(n));
 	}
-	t->placed_bytes = t->notices.n -= done;
-	if (done > 0) memmove(t->notices.p, t->notices.p + done, t->notices.n);
-	if (t->notices.n == 0) scratch_trim(&t->notices, KEPT_BYTES);
+	t->placed_bytes = t->invalidations.n -= done;
+	if (done > 0) memmove(t->invalidations.p, t->invalidations.p + done, t->invalidations.n);
+	if (t->invalidations.n == 0) scratch_trim(&t->invalidations, KEPT_BYTES);
 }
 
 /* As in Redis, a RESP2 client gets only the invalidations that are redirected to it, and only while
@@ -191,7 +193,7 @@ static void write_messages(struct tracking *t, struct slice own_keys)
 static void send_due(struct tracking *t)
 {
 	struct scratch keys = { 0 };
-	notices_place(t);
+	invalidations_place(t);
 	take_due(t, &keys);
 	if (t->mode.redirect && keys.n > 0) redirect_send(t, scratch_slice(&keys));
 	write_messages(t, t->mode.redirect ? SLICE("") : scratch_slice(&keys));
@@ -221,7 +223,7 @@ static void send_all_due(struct worker_tracking *all)
 			log_warn("client %u closed: it does not read its invalidations", c->id);
 			client_count(c, POOL_subscribers_closed, 1);
 			client_close(c);
-		} else if (t->notices.n + t->after_wait.n + t->redirected.n == 0 &&
+		} else if (t->invalidations.n + t->after_wait.n + t->redirected.n == 0 &&
 			   !t->must_tell_broken) {
 			LIST_REMOVE(t, due);
 			t->is_due = false;
@@ -229,7 +231,7 @@ static void send_all_due(struct worker_tracking *all)
 	}
 }
 
-void notices_send(struct worker *w)
+void invalidations_send(struct worker *w)
 {
 	struct worker_tracking *all = w->tracking;
 	send_all_due(all);

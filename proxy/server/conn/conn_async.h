@@ -1,4 +1,4 @@
-/* conn_unheard.h - limits how many asynchronous requests, and how many unwanted replies, a server
+/* conn_async.h - limits how many asynchronous requests, and how many unwanted replies, a server
  * connection takes.
  *
  * A request is asynchronous if no client waits for its reply; the code calls that "unheard".
@@ -12,24 +12,24 @@
  * Ownership: the state is conn.unheard.
  * Errors:    a request that is dropped is counted and logged.
  */
-#ifndef TWINRING_PROXY_SERVER_CONN_CONN_UNHEARD_H
-#define TWINRING_PROXY_SERVER_CONN_CONN_UNHEARD_H
+#ifndef TWINRING_PROXY_SERVER_CONN_CONN_ASYNC_H
+#define TWINRING_PROXY_SERVER_CONN_CONN_ASYNC_H
 
 #include "proxy/server/conn/conn_state.h"
 
 /* Call it before conn_queue() for an asynchronous request. Returns false if the server is too far
  * behind (`unheard_max`). The caller must then drop the request. */
-bool conn_takes_unheard(struct conn *c, const struct request *req);
+bool conn_takes_async(struct conn *c, const struct request *req);
 /* Call it when `n` bytes of a large reply to `req` have arrived. Returns true if the connection
  * should be closed, because nobody wants this reply and it delays all later ones. */
 bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n);
 
-static inline void conn_unheard_on_reply(struct conn *c, size_t bytes)
+static inline void conn_async_on_reply(struct conn *c, size_t bytes)
 {
 	c->unheard.reply_bytes += bytes;
 }
 
-static inline void conn_unheard_on_empty_queue(struct conn *c)
+static inline void conn_async_on_empty_queue(struct conn *c)
 {
 	c->unheard.reply_bytes = 0;
 }

@@ -11,7 +11,7 @@
 -- A rack is awaited if a write for it was open `rested_ms` ago, and still is.
 --include parts/heal_contents.lua
 --include parts/heal_evicts.lua
---include parts/heal_note_of.lua
+--include parts/heal_hint_of.lua
 --include parts/heal_open.lua
 --include parts/heal_run_id.lua
 local SMALL_BYTES, ELEMENT_BYTES = 16384, 64
