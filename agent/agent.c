@@ -297,11 +297,11 @@ static void agent_on_health(void *ctx, const struct push_proxy *from, const json
 	const char *proxy = from->name;
 	host_gutter_take(a->notes, from, event);
 	cut_off_take(a->cut_off, from, event);
-	suspects_note(&a->suspects, proxy, event);
+	suspects_record(&a->suspects, proxy, event);
 	agent_note_hits(a, proxy, event);
-	host_faults_note(&a->registration.faults, proxy, event, clock_now_us());
-	host_slowness_note(&a->registration.slowness, proxy, event, clock_now_us());
-	host_clusters_note(&a->registration.clusters, proxy, event, clock_now_us());
+	host_faults_record(&a->registration.faults, proxy, event, clock_now_us());
+	host_slowness_record(&a->registration.slowness, proxy, event, clock_now_us());
+	host_clusters_record(&a->registration.clusters, proxy, event, clock_now_us());
 }
 
 static void agent_on_decision(void *ctx, const char *what, const char *pool, const char *server,

@@ -148,35 +148,35 @@ static bool key_is_lost(struct comparison *c, const char *key, uint32_t lot)
 
 /* --- which keys and operations to try ------------------------------------------------------ */
 
-static void note(json_t *set, const char *text)
+static void set_add(json_t *set, const char *text)
 {
 	if (text) json_object_set_new_nocheck(set, text, json_true());
 }
 
-static void note_cut(struct comparison *c, const struct hash_cut *cut)
+static void record_hash_cut(struct comparison *c, const struct hash_cut *cut)
 {
 	const char tag[] = { cut->tag[0], '\n', cut->tag[1], '\0' };
-	if (cut->tag[0]) note(c->infixes, tag);
-	if (cut->stop[0]) note(c->infixes, cut->stop);
-	if (cut->skips_prefix) note(c->stems, "/region/cluster/");
+	if (cut->tag[0]) set_add(c->infixes, tag);
+	if (cut->stop[0]) set_add(c->infixes, cut->stop);
+	if (cut->skips_prefix) set_add(c->stems, "/region/cluster/");
 }
 
-static void note_route(struct comparison *c, const struct topology *t, const struct route_spec *s)
+static void record_route(struct comparison *c, const struct topology *t, const struct route_spec *s)
 {
 	if (!s) return;
 	const enum route_spread spread = route_rules[s->type].spread;
 	const struct pool_spec *pool = spread == SPREAD_POOL ? route_spec_first_pool(t, s) : NULL;
-	if (pool) note_cut(c, &pool->cut);
+	if (pool) record_hash_cut(c, &pool->cut);
 	c->migrates |= spread == SPREAD_BY_TIME;
 	if (spread == SPREAD_RENAMED) {
-		note(c->stems, s->options.key.prefix);
-		note(c->replaced, s->options.key.replaced);
+		set_add(c->stems, s->options.key.prefix);
+		set_add(c->replaced, s->options.key.replaced);
 	}
 	for (uint32_t i = 0; i < s->count; i++) {
 		const char *when = s->children[i].when;
-		if (spread == SPREAD_BY_OPERATION) note(c->words, when);
-		if (spread == SPREAD_BY_PREFIX) note(c->stems, when);
-		note_route(c, t, s->children[i].route);
+		if (spread == SPREAD_BY_OPERATION) set_add(c->words, when);
+		if (spread == SPREAD_BY_PREFIX) set_add(c->stems, when);
+		record_route(c, t, s->children[i].route);
 	}
 }
 
@@ -190,13 +190,13 @@ static void combine_stems(struct comparison *c)
 	const char *stem, *other;
 	json_object_foreach (stems, stem, unused) {
 		if (slice_begins(slice_of(stem), slice_of(c->from.prefix)))
-			note(c->stems, stem + strlen(c->from.prefix));
+			set_add(c->stems, stem + strlen(c->from.prefix));
 		json_object_foreach (stems, other, also_unused)
 			if (slice_begins(slice_of(stem), slice_of(other)))
-				note(c->stems, stem + strlen(other));
+				set_add(c->stems, stem + strlen(other));
 		json_object_foreach (c->replaced, other, also_unused) {
 			char *both = xasprintf("%s%s", other, stem);
-			note(c->stems, both);
+			set_add(c->stems, both);
 			free(both);
 		}
 	}
@@ -298,10 +298,10 @@ static void compare_sides(const char *entry, struct way_in from, const bool *sto
 	for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) *sets[i] = json_object();
 	c.had = xcalloc(from.topology->pool_count, sizeof(*c.had));
 	c.lost = xcalloc(from.topology->pool_count, sizeof(*c.lost));
-	note(c.stems, "");
-	note(c.infixes, "");
-	note_route(&c, from.topology, from.route);
-	note_route(&c, to.topology, to.route);
+	set_add(c.stems, "");
+	set_add(c.infixes, "");
+	record_route(&c, from.topology, from.route);
+	record_route(&c, to.topology, to.route);
 	combine_stems(&c);
 	choose_operations(&c);
 	if (try_families(&c, &loss)) {

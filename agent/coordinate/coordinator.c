@@ -235,9 +235,9 @@ static void coordinator_pass(void *ctx)
 		for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_pass(mp);
 		coordinator_free_removed(coordinator, pools);
 		barrier_deregister_silent(c);
-		routes_log_note(&coordinator->routes, c);
-		fault_log_note(&coordinator->faults, c);
-		restart_log_note(&coordinator->restarts, c);
+		routes_log_update(&coordinator->routes, c);
+		fault_log_update(&coordinator->faults, c);
+		restart_log_update(&coordinator->restarts, c);
 		nanny_choice_run(&coordinator->nannies, c);
 		origins_node_run(&coordinator->origins, c);
 		if (c->outdated) coordinator_stand_back(coordinator);

@@ -239,8 +239,8 @@ static void take_back(struct judging *j, const char *server)
 	}
 	pool_state_restore(next, server);
 	if (j->way_back == BACK_BY_HOLD)
-		stale_copies_note_return(mp, &j->all, verdict_regained(mp->ejector->verdict),
-					 server, next);
+		stale_copies_record_return(mp, &j->all, verdict_regained(mp->ejector->verdict),
+					   server, next);
 	/* It keeps its values, but those of keys that move away are old. */
 	if (j->is_cache && !j->flushes && transition_is_under_way(next->transition))
 		transition_add_lost(&next->transition->rules, server);
@@ -345,8 +345,8 @@ static void sweep_behind_hosts(struct judging *j)
 		const char *server = j->all.items[i].name;
 		if (!json_object_get(ej->unheard, server) || !pool_state_serves(&j->next, server))
 			continue;
-		stale_copies_note_return(j->mp, &j->all, verdict_regained(ej->verdict), server,
-					 &j->next);
+		stale_copies_record_return(j->mp, &j->all, verdict_regained(ej->verdict), server,
+					   &j->next);
 		j->has_other_holds = true;
 	}
 	json_decref(ej->unheard);

@@ -10,7 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 
-enum { LOOK_MS = 1000, LASTS_US = 5000000, FAULTS_PER_POOL_MAX = 16 };
+enum { CHECK_MS = 1000, LASTS_US = 5000000, FAULTS_PER_POOL_MAX = 16 };
 
 /* --- what hosts report --------------------------------------------------------------------- */
 
@@ -37,7 +37,7 @@ static void read_host(struct fault_log *l, struct mirror *mirror, const char *ag
 static void read_hosts(struct fault_log *l, struct mirror *mirror)
 {
 	json_object_clear(l->reports);
-	mirror_note(mirror, &l->notes);
+	mirror_note(mirror, &l->changes);
 	const struct mirror_node *live = mirror_list(mirror, "live");
 	for (uint32_t i = 0; i < live->count; i++) read_host(l, mirror, live->names[i]);
 	mirror_note(mirror, NULL);
@@ -132,7 +132,7 @@ static void tell_hits(struct managed_pool *mp, const json_t *reports, const json
 	json_decref(sentence);
 }
 
-static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *known_out)
+static void check_pool(struct fault_log *l, struct managed_pool *mp, json_t *known_out)
 {
 	const json_t *reports = json_object_get(l->reports, mp->name), *report = NULL;
 	json_t *before = json_object_get(l->known, mp->name);
@@ -158,26 +158,26 @@ static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *k
 	json_decref(faults);
 }
 
-void fault_log_note(struct fault_log *l, struct coordination *c)
+void fault_log_update(struct fault_log *l, struct coordination *c)
 {
-	const bool has_news = l->reports == NULL || mirror_has_news(&l->notes);
+	const bool has_news = l->reports == NULL || mirror_has_news(&l->changes);
 	if (!has_news && json_object_size(l->reports) + json_object_size(l->known) == 0) return;
-	coordination_run_in(c, LOOK_MS);
-	if (clock_now_us() - l->looked_us < LOOK_MS * 900ULL) return;
-	l->looked_us = clock_now_us();
+	coordination_run_in(c, CHECK_MS);
+	if (clock_now_us() - l->checked_us < CHECK_MS * 900ULL) return;
+	l->checked_us = clock_now_us();
 	if (l->reports == NULL) l->reports = json_object();
 	if (has_news) read_hosts(l, c->mirror);
-	if (l->notes.saw_pending) return;
+	if (l->changes.saw_pending) return;
 	json_t *known = json_object();
 	for (struct managed_pool *mp = c->pools; mp != NULL; mp = mp->next)
-		look_at_pool(l, mp, known);
+		check_pool(l, mp, known);
 	json_decref(l->known);
 	l->known = known;
 }
 
 void fault_log_forget(struct fault_log *l)
 {
-	mirror_notes_fini(&l->notes);
+	mirror_notes_fini(&l->changes);
 	json_decref(l->reports);
 	json_decref(l->known);
 	*l = (struct fault_log){ 0 };

@@ -16,17 +16,17 @@
 #include "agent/coordinate/pool/managed_pool.h"
 
 struct fault_log {
-	struct mirror_notes notes; /* tracks changes of the hosts' nodes in the tree */
-	json_t *reports;	   /* {POOL: [REPORT of each host]}, see fault_list.h */
+	struct mirror_notes changes; /* tracks changes of the hosts' nodes in the tree */
+	json_t *reports;	     /* {POOL: [REPORT of each host]}, see fault_list.h */
 	/* The present faults: {POOL: {"ERROR SERVER": {"server", "seen_us", "is_told"}}}. "is_told"
 	 * means that the fault has been announced. */
 	json_t *known;
-	uint64_t looked_us;
+	uint64_t checked_us;
 };
 
 /* Announce the faults that have begun or ended. Call it at the end of each pass of the coordinator
  * over its pools. */
-void fault_log_note(struct fault_log *l, struct coordination *c);
+void fault_log_update(struct fault_log *l, struct coordination *c);
 void fault_log_forget(struct fault_log *l);
 
 #endif

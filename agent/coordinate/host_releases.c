@@ -23,15 +23,15 @@ static void read_host(struct host_releases *h, struct mirror *m, const char *age
 void host_releases_read(struct host_releases *h, struct coordination *c)
 {
 	struct older_host found = { 0 };
-	if (c->knows_releases && !mirror_has_news(&h->notes)) return;
+	if (c->knows_releases && !mirror_has_news(&h->changes)) return;
 	if (h->upgraded == NULL) h->upgraded = json_object();
-	mirror_note(c->mirror, &h->notes);
+	mirror_note(c->mirror, &h->changes);
 	const struct mirror_node *agents = mirror_list(c->mirror, "agents");
 	if (json_object_size(h->upgraded) > agents->count) json_object_clear(h->upgraded);
 	for (uint32_t i = 0; i < agents->count && found.kind != OLDER_HOST_FOUND; i++)
 		read_host(h, c->mirror, agents->names[i], &found);
 	mirror_note(c->mirror, NULL);
-	if (h->notes.saw_pending && found.kind != OLDER_HOST_FOUND) return;
+	if (h->changes.saw_pending && found.kind != OLDER_HOST_FOUND) return;
 	if (!c->knows_releases || found.kind != c->older_host.kind)
 		for (struct managed_pool *mp = c->pools; mp != NULL; mp = mp->next)
 			mp->is_at_rest = false;
@@ -41,7 +41,7 @@ void host_releases_read(struct host_releases *h, struct coordination *c)
 
 void host_releases_forget(struct host_releases *h, struct coordination *c)
 {
-	mirror_notes_fini(&h->notes);
+	mirror_notes_fini(&h->changes);
 	json_decref(h->upgraded);
 	*h = (struct host_releases){ 0 };
 	c->knows_releases = false;

@@ -10,7 +10,7 @@
 #include "agent/coordinate/pool/managed_pool.h"
 
 struct host_releases {
-	struct mirror_notes notes;
+	struct mirror_notes changes;
 	/* {AGENT: the modification id of a registration that has no older program}. These are not
 	 * parsed again until they change. */
 	json_t *upgraded;

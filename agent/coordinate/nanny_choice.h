@@ -16,8 +16,9 @@
 
 struct nanny_choice {
 	struct coordination *c;
-	struct mirror_notes notes; /* tracks changes of the nodes that the last choice depends on */
-	uint64_t next_look_ms;	   /* the next check runs no earlier; monotonic clock */
+	struct mirror_notes
+	    changes;		/* tracks changes of the nodes that the last choice depends on */
+	uint64_t next_check_ms; /* the next check runs no earlier; monotonic clock */
 	bool is_settled, is_writing;
 };
 

@@ -139,7 +139,7 @@ static void walk(struct pool_pass *p)
 /* Set the flag `labelled` in the state once a storage pool's servers have labels. If a proxy starts
  * without its agent, the flag makes that proxy refuse any server that has no label. The flag stays
  * set as long as the pool is a storage pool. */
-static void note_labels(struct pool_pass *p)
+static void record_labels(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
 	const struct spec *options = options_in_force(mp);
@@ -181,7 +181,7 @@ static const struct {
 	{ .run = ask_barrier, .needs_state = true },
 	{ .run = judge_servers, .needs_state = true },
 	{ .run = walk, .needs_state = true },
-	{ .run = note_labels, .needs_state = true },
+	{ .run = record_labels, .needs_state = true },
 	{ .run = delete_old_barriers, .needs_state = true },
 	{ .run = delete_unused_bodies },
 };
@@ -246,7 +246,7 @@ static void take_turn(struct managed_pool *mp)
 	 * this pool, so read that node here, although it is parsed elsewhere. */
 	mirror_data(mp->c->mirror, "cluster");
 	mp->is_at_rest = false;
-	spec_loss_note(mp, p.spec, p.state);
+	spec_loss_check(mp, p.spec, p.state);
 	if (run_steps(&p) == PASS_REPORT) {
 		managed_pool_tell_problem(mp);
 		pool_report(mp, p.spec, &p.barrier);

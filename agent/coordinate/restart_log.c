@@ -11,7 +11,7 @@
 #include "common/model/pool/restarts.h"
 
 enum {
-	LOOK_MS = 500,
+	CHECK_MS = 500,
 	/* A new coordinator skips restarts older than this, because its predecessor has announced
 	 * them. */
 	ELECTION_MS = 30000,
@@ -61,7 +61,7 @@ static void tell_new(struct restart_log *l, const struct coordination *c, json_i
 			managed_pool_announce_server(mp, agent_event_name(AGENT_EVENT_RESTARTED),
 						     server,
 						     "it has lost the keys that it had not saved");
-		json_object_set_new(l->told, key, json_integer((json_int_t)l->looked_ms));
+		json_object_set_new(l->told, key, json_integer((json_int_t)l->checked_ms));
 		free(key);
 	}
 }
@@ -75,26 +75,26 @@ static void forget_old(struct restart_log *l)
 	void *next = NULL;
 	json_object_foreach_safe(l->told, next, key, at)
 	{
-		if (l->looked_ms - (uint64_t)json_integer_value(at) > RESTARTS_KEPT_MS)
+		if (l->checked_ms - (uint64_t)json_integer_value(at) > RESTARTS_KEPT_MS)
 			json_object_del(l->told, key);
 	}
 }
 
-void restart_log_note(struct restart_log *l, struct coordination *c)
+void restart_log_update(struct restart_log *l, struct coordination *c)
 {
 	const bool is_first = l->told == NULL;
 	const uint64_t now_ms = clock_now_us() / 1000;
-	if (!is_first && !mirror_has_news(&l->notes)) return;
-	if (now_ms - l->looked_ms < LOOK_MS) {
-		coordination_run_in(c, LOOK_MS);
+	if (!is_first && !mirror_has_news(&l->changes)) return;
+	if (now_ms - l->checked_ms < CHECK_MS) {
+		coordination_run_in(c, CHECK_MS);
 		return;
 	}
 	json_decref(l->reported);
-	mirror_note(c->mirror, &l->notes);
+	mirror_note(c->mirror, &l->changes);
 	l->reported = read_nannies(c->mirror);
 	mirror_note(c->mirror, NULL);
-	if (l->notes.saw_pending) return;
-	l->looked_ms = now_ms;
+	if (l->changes.saw_pending) return;
+	l->checked_ms = now_ms;
 	if (is_first) l->told = json_object();
 	tell_new(l, c, is_first ? (json_int_t)(clock_wall_us() / 1000) - ELECTION_MS : 0);
 	forget_old(l);
@@ -111,7 +111,7 @@ size_t restart_log_count(const struct restart_log *l, const struct managed_pool 
 
 void restart_log_forget(struct restart_log *l)
 {
-	mirror_notes_fini(&l->notes);
+	mirror_notes_fini(&l->changes);
 	json_decref(l->reported);
 	json_decref(l->told);
 	*l = (struct restart_log){ 0 };

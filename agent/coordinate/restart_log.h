@@ -14,17 +14,17 @@
 #include "agent/coordinate/pool/managed_pool.h"
 
 struct restart_log {
-	struct mirror_notes notes; /* tracks changes of the nannies' nodes */
+	struct mirror_notes changes; /* tracks changes of the nannies' nodes */
 	/* the lists of all nannies, concatenated; restarts.h has the format */
 	json_t *reported;
 	/* The restarts that are already handled: {"POOL SERVER PROCESS": when a nanny last listed
 	 * the restart, in ms on the monotonic clock}. */
 	json_t *told;
-	uint64_t looked_ms;
+	uint64_t checked_ms;
 };
 
 /* Announce new restarts. Call it at the end of each pass of the coordinator over its pools. */
-void restart_log_note(struct restart_log *l, struct coordination *c);
+void restart_log_update(struct restart_log *l, struct coordination *c);
 /* How many servers of this pool have restarted within RESTARTS_KEPT_MS. */
 size_t restart_log_count(const struct restart_log *l, const struct managed_pool *mp);
 void restart_log_forget(struct restart_log *l);

@@ -56,7 +56,7 @@ static void tell_refusal(struct coordination *c, const struct err_at *at, bool i
 	free(change);
 }
 
-void routes_log_note(struct routes_log *l, struct coordination *c)
+void routes_log_update(struct routes_log *l, struct coordination *c)
 {
 	struct report r = { .label = "routes", .unknown_keys = UNKNOWN_IGNORED };
 	struct err_at at = { 0 };

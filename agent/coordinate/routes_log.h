@@ -21,7 +21,7 @@ struct routes_log {
 
 /* Log the routes if they have changed. Call it in each pass of the coordinator over its pools.
  * Right after an election, the existing routes are logged only if they are invalid. */
-void routes_log_note(struct routes_log *l, struct coordination *c);
+void routes_log_update(struct routes_log *l, struct coordination *c);
 void routes_log_forget(struct routes_log *l);
 
 #endif

@@ -1,7 +1,7 @@
 #include "agent/coordinate/transition_status.h"
 
 #include "agent/coordinate/spec/options.h"
-#include "agent/coordinate/transition/survey_notes.h"
+#include "agent/coordinate/transition/survey_warnings.h"
 #include "agent/coordinate/transition/way_out.h"
 #include "agent/server/failure.h"
 
@@ -104,8 +104,8 @@ json_t *transition_status(const struct managed_pool *mp, const struct transition
 	if (s->has_data) json_object_set(out, "has_data", s->has_data);
 	int percent = hit_percent(mp);
 	const char *notes = jobs_notes(s->jobs);
-	json_object_set_new(out, "notes", survey_notes_text(notes));
-	json_object_set_new(out, "note_list", survey_notes_list(notes));
+	json_object_set_new(out, "notes", survey_warnings_text(notes));
+	json_object_set_new(out, "note_list", survey_warnings_list(notes));
 	json_object_set_new(out, "hit_percent", percent < 0 ? json_null() : json_integer(percent));
 	json_t *counts = json_object();
 	for (int i = 0; i < TRANSITION_SLICES && !transition_is_whole(&t->rules); i++) {

@@ -165,7 +165,7 @@ void open_tree_warn(const struct ctl *c, const json_t *found,
 	      ADVISE(SECURE, 0));
 }
 
-void open_tree_note_password(struct ctl *c, const char *pool)
+void open_tree_warn_of_password(struct ctl *c, const char *pool)
 {
 	json_t *found = open_tree_find_password(c, pool);
 	if (found != NULL) open_tree_warn(c, found, out_note);

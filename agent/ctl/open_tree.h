@@ -32,7 +32,7 @@ void open_tree_warn(const struct ctl *c, const json_t *found,
 
 /* Search `pool` for an exposed password, and warn if there is one. Commands call this after they
  * have written a spec. */
-void open_tree_note_password(struct ctl *c, const char *pool);
+void open_tree_warn_of_password(struct ctl *c, const char *pool);
 
 /* Call it before you write `spec`, also in a dry run. Returns false, and prints why, if the spec
  * adds a password or a password's hash to an open tree without the operator's consent. */

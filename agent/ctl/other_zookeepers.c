@@ -6,7 +6,7 @@
 #include "agent/view/out.h"
 #include "common/base/memory.h"
 
-enum { LOOK_MS = 2000 }; /* short, so that a dead server delays `init` only briefly */
+enum { CHECK_MS = 2000 }; /* short, so that a dead server delays `init` only briefly */
 
 /* Returns STORE_NO_NODE if the server has no tree. A tree exists if there is a pool or the node
  * `cluster`, because only an operator creates those. Other nodes prove nothing: an agent creates
@@ -33,7 +33,7 @@ static struct store_client *open_tree_at(struct slice address, const char *root,
 	struct store_client *client = NULL;
 	struct err_at at;
 	const bool has_tree =
-	    store_client_open(source, digest, LOOK_MS, &client, &at) == ERR_NONE &&
+	    store_client_open(source, digest, CHECK_MS, &client, &at) == ERR_NONE &&
 	    look_for_tree(client) == STORE_OK;
 	store_client_close(&client);
 	if (has_tree) store_client_open(source, digest, timeout_ms, &client, &at);

@@ -22,11 +22,11 @@ static bool is_known(const json_t *data)
 /* Returns what the report says about the data of the instance at `address`, or NULL. */
 static const json_t *data_of(const json_t *report, const char *address)
 {
-	const json_t *copy;
+	const json_t *instance;
 	size_t i;
-	json_array_foreach (json_object_get(report, "copies"), i, copy)
-		if (strcmp(out_string(copy, "address"), address) == 0)
-			return json_object_get(copy, "data");
+	json_array_foreach (json_object_get(report, "copies"), i, instance)
+		if (strcmp(out_string(instance, "address"), address) == 0)
+			return json_object_get(instance, "data");
 	return NULL;
 }
 
@@ -41,10 +41,11 @@ static long long batches_ahead(const json_t *a, const json_t *b)
 	return number_in(a, "progress") - number_in(b, "progress");
 }
 
-static void print_copy(const json_t *report, const json_t *copy, struct scratch *out)
+static void print_instance(const json_t *report, const json_t *instance, struct scratch *out)
 {
-	const char *address = out_string(copy, "address"), *newest = out_string(report, "newest");
-	const json_t *data = json_object_get(copy, "data");
+	const char *address = out_string(instance, "address"),
+		   *newest = out_string(report, "newest");
+	const json_t *data = json_object_get(instance, "data");
 	const long long behind = batches_ahead(data_of(report, newest), data);
 	scratch_printf(out, "  %s: ", address);
 	if (!is_known(data))
@@ -72,18 +73,18 @@ static bool may_have_more(const json_t *report, const json_t *data, const json_t
 
 static void print_loss(const json_t *report, const json_t *chosen, struct scratch *out)
 {
-	const json_t *copy;
+	const json_t *instance;
 	size_t i;
 	if (is_set(chosen, "has_every_write")) {
 		scratch_printf(out, "It has every acknowledged write: none is lost\n");
 		return;
 	}
 	scratch_printf(out, "These writes are lost:\n");
-	json_array_foreach (json_object_get(report, "copies"), i, copy) {
-		const json_t *data = json_object_get(copy, "data");
+	json_array_foreach (json_object_get(report, "copies"), i, instance) {
+		const json_t *data = json_object_get(instance, "data");
 		if (data != chosen && may_have_more(report, data, chosen))
 			scratch_printf(out, "  those that only %s has: it becomes a replica\n",
-				       out_string(copy, "address"));
+				       out_string(instance, "address"));
 	}
 	scratch_printf(out,
 		       "  those that the old primary acknowledged, and that no instance has now\n");
@@ -92,7 +93,7 @@ static void print_loss(const json_t *report, const json_t *chosen, struct scratc
 void replica_losses_print(const char *pool, const char *server, const json_t *report,
 			  const char *to, struct scratch *out)
 {
-	const json_t *copies = json_object_get(report, "copies"), *copy;
+	const json_t *instances = json_object_get(report, "copies"), *instance;
 	const char *choice = to[0] != '\0' ? to : out_string(report, "newest");
 	size_t i;
 	if (*out_string(report, "primary") != '\0') {
@@ -106,17 +107,18 @@ void replica_losses_print(const char *pool, const char *server, const json_t *re
 			  "the writes that only it has are lost");
 		return;
 	}
-	if (!json_object_get(json_array_get(copies, 0), "data")) {
+	if (!json_object_get(json_array_get(instances, 0), "data")) {
 		scratch_printf(out, "%s: %s: no coordinator has reported what the instances have\n",
 			       pool, server);
 		return;
 	}
 	scratch_printf(out, "%s: the instances of %s:\n", pool, server);
-	json_array_foreach (copies, i, copy) print_copy(report, copy, out);
-	json_array_foreach (copies, i, copy) {
-		if (to[0] != '\0' || !is_set(json_object_get(copy, "data"), "loading")) continue;
+	json_array_foreach (instances, i, instance) print_instance(report, instance, out);
+	json_array_foreach (instances, i, instance) {
+		if (to[0] != '\0' || !is_set(json_object_get(instance, "data"), "loading"))
+			continue;
 		scratch_printf(out, "The coordinator chooses when %s has loaded its data\n",
-			       out_string(copy, "address"));
+			       out_string(instance, "address"));
 		return;
 	}
 	if (!is_known(data_of(report, choice))) {

@@ -10,10 +10,10 @@ enum {
 	REPORTS_BYTES_MAX = 200000, /* about 600 shards with one replica each */
 };
 
-void host_clusters_note(struct host_clusters *h, const char *proxy, const json_t *event,
-			uint64_t now_us)
+void host_clusters_record(struct host_clusters *h, const char *proxy, const json_t *event,
+			  uint64_t now_us)
 {
-	proxy_reports_note(&h->heard, proxy, json_object_get(event, "clusters"), now_us);
+	proxy_reports_record(&h->heard, proxy, json_object_get(event, "clusters"), now_us);
 }
 
 /* Returns a copy of the reports that fits into the node. Lists of shards are emptied as needed. */

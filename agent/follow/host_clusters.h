@@ -24,8 +24,8 @@ struct host_clusters {
 };
 
 /* Process the "health" event that a proxy has sent to the agent. */
-void host_clusters_note(struct host_clusters *h, const char *proxy, const json_t *event,
-			uint64_t now_us);
+void host_clusters_record(struct host_clusters *h, const char *proxy, const json_t *event,
+			  uint64_t now_us);
 /* Add the member "clusters" to `registration`, if any proxy reports a Cluster. Also forgets the
  * reports of proxies that have gone silent. */
 void host_clusters_report(struct host_clusters *h, uint64_t now_us, json_t *registration);

@@ -15,8 +15,8 @@ enum {
 	FAULTS_PER_POOL_MAX = 16,
 };
 
-void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
-		      uint64_t now_us)
+void host_faults_record(struct host_faults *h, const char *proxy, const json_t *event,
+			uint64_t now_us)
 {
 	json_t *faults = json_object_get(event, "faults");
 	json_t *dns = json_object_get(event, "dns_warnings");

@@ -35,8 +35,8 @@ struct host_faults {
 };
 
 /* Process the "health" event that a proxy has sent to the agent. */
-void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
-		      uint64_t now_us);
+void host_faults_record(struct host_faults *h, const char *proxy, const json_t *event,
+			uint64_t now_us);
 /* Bring h->report and the three lists of pools up to date. Also forgets the reports of
  * proxies that have gone silent. */
 void host_faults_update(struct host_faults *h, uint64_t now_us);

@@ -269,16 +269,16 @@ static bool awaits_successor(const struct host_gutter *h, const json_t *process,
 {
 	const char *path = NULL;
 	const json_t *said = NULL;
-	bool has_notes = false;
+	bool has_pending_deletes = false;
 	if (!is_set(process, "saves_notes")) return false;
 	json_object_foreach (json_object_get(process, "servers"), path, said) {
 		const struct server_deletes *s = server_find(h, path);
 		if (!s || out_integer(said, "notes") <= 0) continue;
-		has_notes = true;
+		has_pending_deletes = true;
 		if (has_new_targets(topology_pool(*h->topology, slice_of(s->pool)), process))
 			return false;
 	}
-	return has_notes && ended_for_us < SAVED_DELETES_WAIT_S * UINT64_C(1000000);
+	return has_pending_deletes && ended_for_us < SAVED_DELETES_WAIT_S * UINT64_C(1000000);
 }
 
 static void drop_ended(struct host_gutter *h, uint64_t now)
@@ -371,24 +371,24 @@ static json_t *describe(const struct server_deletes *s)
 	bool is_away = false, requests_fail = false, is_cut_off = false;
 	json_object_foreach (s->owner->processes, key, process) {
 		const json_t *said = json_object_get(json_object_get(process, "servers"), s->path);
-		const json_int_t notes = out_integer(said, "notes");
+		const json_int_t pending_deletes = out_integer(said, "notes");
 		is_away |= is_set(said, "away") && !json_object_get(process, "ended_us");
 		requests_fail |= is_set(said, "requests_fail");
 		is_cut_off |= is_set(said, "cut_off") && !json_object_get(process, "ended_us");
-		if (is_set(process, "hands_over")) handed_over += notes;
-		else kept += notes;
-		if (notes > 0 && !is_set(process, "hands_over"))
+		if (is_set(process, "hands_over")) handed_over += pending_deletes;
+		else kept += pending_deletes;
+		if (pending_deletes > 0 && !is_set(process, "hands_over"))
 			json_array_append_new(holders, json_string(key));
 	}
 	/* During an upgrade the old and the new process report the same pending deletes, so do not
 	 * add their counts. */
-	const json_int_t notes = kept > handed_over ? kept : handed_over;
+	const json_int_t pending_deletes = kept > handed_over ? kept : handed_over;
 	json_t *doc = NULL;
-	if (is_away || notes > 0 || s->losses > 0)
-		doc =
-		    json_pack("{s:s, s:I, s:b, s:I, s:b, s:I, s:O}", "address", s->address, "since",
-			      (json_int_t)s->since_ms, "away", is_away, "notes", notes, "lost",
-			      s->losses > 0, "losses", (json_int_t)s->losses, "processes", holders);
+	if (is_away || pending_deletes > 0 || s->losses > 0)
+		doc = json_pack("{s:s, s:I, s:b, s:I, s:b, s:I, s:O}", "address", s->address,
+				"since", (json_int_t)s->since_ms, "away", is_away, "notes",
+				pending_deletes, "lost", s->losses > 0, "losses",
+				(json_int_t)s->losses, "processes", holders);
 	if (doc && requests_fail) json_object_set_new(doc, "requests_fail", json_true());
 	if (doc && is_cut_off) json_object_set_new(doc, "cut_off", json_true());
 	json_decref(holders);
@@ -424,7 +424,8 @@ static void delete_node(struct server_deletes *s)
 	s->written = NULL;
 }
 
-static void on_looked(void *ctx, enum store_rc rc, struct slice data, const struct store_stat *stat)
+static void on_checked(void *ctx, enum store_rc rc, struct slice data,
+		       const struct store_stat *stat)
 {
 	(void)data, (void)stat;
 	struct server_deletes *s = ctx;
@@ -460,7 +461,7 @@ static bool update_node(struct server_deletes *s, const struct topology *t, uint
 	    keeper_has_written(host->keeper, s->path)) {
 		s->asked = s->losses;
 		s->asked_us = now;
-		store_get(host->store, s->path, false, on_looked, s);
+		store_get(host->store, s->path, false, on_checked, s);
 	}
 	return true;
 }

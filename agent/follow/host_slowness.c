@@ -3,10 +3,10 @@
 #include "agent/follow/proxy_reports.h"
 #include "common/model/usage/slow_server.h"
 
-void host_slowness_note(struct host_slowness *h, const char *proxy, const json_t *event,
-			uint64_t now_us)
+void host_slowness_record(struct host_slowness *h, const char *proxy, const json_t *event,
+			  uint64_t now_us)
 {
-	proxy_reports_note(&h->heard, proxy, json_object_get(event, "slow_servers"), now_us);
+	proxy_reports_record(&h->heard, proxy, json_object_get(event, "slow_servers"), now_us);
 }
 
 static void add_slow_pools(json_t *sum, json_t *pools)

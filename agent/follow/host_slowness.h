@@ -17,8 +17,8 @@ struct host_slowness {
 };
 
 /* Process the "health" event that a proxy has sent to the agent. */
-void host_slowness_note(struct host_slowness *h, const char *proxy, const json_t *event,
-			uint64_t now_us);
+void host_slowness_record(struct host_slowness *h, const char *proxy, const json_t *event,
+			  uint64_t now_us);
 /* Add the member "slow_servers" to `registration`, if there are any. Also forgets the reports of
  * proxies that have gone silent. */
 void host_slowness_report(struct host_slowness *h, uint64_t now_us, json_t *registration);

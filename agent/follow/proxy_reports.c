@@ -4,7 +4,7 @@
 
 enum { FORGET_US = 5000000 };
 
-void proxy_reports_note(json_t **heard, const char *proxy, json_t *pools, uint64_t now_us)
+void proxy_reports_record(json_t **heard, const char *proxy, json_t *pools, uint64_t now_us)
 {
 	if (json_object_size(pools) == 0) {
 		json_object_del(*heard, proxy);

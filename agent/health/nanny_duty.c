@@ -31,7 +31,7 @@ bool nannies_have(const json_t *ids, const char *id)
 	return false;
 }
 
-static void duty_look(void *ctx)
+static void duty_check(void *ctx)
 {
 	struct nanny_duty *d = ctx;
 	const struct mirror_node *node = mirror_data(d->mirror, NANNIES_PATH);
@@ -47,7 +47,7 @@ struct nanny_duty *nanny_duty_new(struct io_loop *l, struct store *s, const char
 				  void (*on_change)(void *ctx, bool is_chosen), void *ctx)
 {
 	struct nanny_duty *d = xcalloc(1, sizeof(*d));
-	*d = (struct nanny_duty){ mirror_new(l, s, duty_look, d), id, on_change, ctx, false };
+	*d = (struct nanny_duty){ mirror_new(l, s, duty_check, d), id, on_change, ctx, false };
 	mirror_data(d->mirror, NANNIES_PATH);
 	return d;
 }

@@ -94,7 +94,7 @@ static void suspects_end_unlisted(struct suspects *all, const char *proxy, const
 	}
 }
 
-void suspects_note(struct suspects *all, const char *proxy, const json_t *event)
+void suspects_record(struct suspects *all, const char *proxy, const json_t *event)
 {
 	const char *pool, *server;
 	json_t *servers, *figures;

@@ -25,7 +25,7 @@ struct suspects {
 };
 
 /* Process the "health" event that a proxy has sent to the agent. */
-void suspects_note(struct suspects *all, const char *proxy, const json_t *event);
+void suspects_record(struct suspects *all, const char *proxy, const json_t *event);
 /* Call it once a second: it writes the nodes, and forgets proxies that have gone silent. */
 void suspects_check(struct suspects *all);
 void suspects_fini(struct suspects *all);

@@ -66,7 +66,8 @@ void voter_register(struct voter *voter)
 {
 	char path[STORE_PATH_MAX];
 	if (voter->is_fresh) return;
-	json_t *doc = json_pack("{s:s?}", "abstains", voter->doubt[0] ? voter->doubt : NULL);
+	json_t *doc = json_pack("{s:s?}", "abstains",
+				voter->why_abstaining[0] ? voter->why_abstaining : NULL);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
 	seat_path(voter, path);
 	if (text) keeper_set(voter->keeper, path, slice_of(text), true);
@@ -78,7 +79,7 @@ static void voter_on_abstain(void *ctx, const char *why)
 {
 	struct voter *voter = ctx;
 	log_notice(why ? "nanny abstains: %s" : "nanny votes again%s", why ? why : "");
-	snprintf(voter->doubt, sizeof(voter->doubt), "%s", why ? why : "");
+	snprintf(voter->why_abstaining, sizeof(voter->why_abstaining), "%s", why ? why : "");
 	voter_register(voter);
 }
 
@@ -101,7 +102,7 @@ void voter_stop(struct voter *voter)
 	keeper_unset(voter->keeper, path);
 	nanny_want(voter->nanny, NULL, 0);
 	nanny_free(&voter->nanny);
-	voter->doubt[0] = '\0';
+	voter->why_abstaining[0] = '\0';
 	voter_fini(voter);
 	mirror_mark(voter->mirror);
 	mirror_sweep(voter->mirror);

@@ -24,7 +24,7 @@ struct voter {
 	/* the list to which the nanny adds server restarts (restarts.h) */
 	json_t *restarts;
 	struct nanny *nanny;	   /* NULL until voter_start() */
-	char doubt[200];	   /* why the nanny abstains from voting; "" if it votes */
+	char why_abstaining[200];  /* why the nanny abstains from voting; "" if it votes */
 	bool is_fresh;		   /* the voter has not written lock/nanny/ID yet */
 	bool knows_pools;	   /* the voter has read the health settings of all pools */
 	struct topology *followed; /* the topology whose servers the nanny probes */

@@ -28,7 +28,7 @@ static enum mover_stage turn_set_up(struct mover *m, uint64_t now_us)
 	    (mover_redis_events_turn(m->redis_events) != CHORE_DONE ||
 	     mover_functions_turn(m->functions) != CHORE_DONE))
 		return STAGE_SET_UP;
-	mover_roles_write_notes(m->roles);
+	mover_roles_write_markers(m->roles);
 	return STAGE_KEYS;
 }
 
@@ -49,18 +49,18 @@ static enum mover_stage turn_keys(struct mover *m, uint64_t now_us)
 		return STAGE_KEYS;
 	pipeline_fail_if_keys_stay(m->pipeline);
 	if (m->job.over) return STAGE_KEYS;
-	return mover_copying_begin(m->copying) ? STAGE_COPY : save_or_end(&m->job);
+	return mover_replicating_begin(m->copying) ? STAGE_COPY : save_or_end(&m->job);
 }
 
 static enum mover_stage turn_copy(struct mover *m, uint64_t now_us)
 {
-	if (mover_copying_turn(m->copying, now_us) != CHORE_DONE) return m->stage;
+	if (mover_replicating_turn(m->copying, now_us) != CHORE_DONE) return m->stage;
 	return m->stage == STAGE_COPY ? save_or_end(&m->job) : STAGE_END;
 }
 
 static enum mover_stage copy_or_end(struct mover *m)
 {
-	return mover_copying_begin(m->copying) ? STAGE_COPY_LAST : STAGE_END;
+	return mover_replicating_begin(m->copying) ? STAGE_COPY_LAST : STAGE_END;
 }
 
 static enum mover_stage turn_save(struct mover *m, uint64_t now_us)
@@ -243,7 +243,7 @@ static void parts_new(struct mover *m, const struct mover_plan *plan)
 	m->room = mover_room_new(job);
 	m->partial_copies = mover_partial_copies_new(job);
 	m->late_dumps = mover_late_dumps_new(job);
-	m->copying = mover_copying_new(job);
+	m->copying = mover_replicating_new(job);
 	m->saving = mover_saving_new(job);
 	m->dropping = mover_dropping_new(job, m->saving);
 	m->checkpoint = mover_checkpoint_new(job, m->saving, m->copying);

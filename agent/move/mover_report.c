@@ -147,8 +147,9 @@ static const char *state_name(const struct mover *m)
 		    pipeline_progress(m->pipeline, n).is_resting)
 			return "waiting";
 		if (m->stage == STAGE_SET_UP && mover_flush_holds_up(m->flush, n)) return "waiting";
-		if (n->protection.is_missing || (mover_copying_progress(m->copying, n).has_failed &&
-						 (m->stage > STAGE_KEYS || has_checkpoint)))
+		if (n->protection.is_missing ||
+		    (mover_replicating_progress(m->copying, n).has_failed &&
+		     (m->stage > STAGE_KEYS || has_checkpoint)))
 			return "waiting";
 	}
 	return m->stage >= STAGE_SAVE || has_checkpoint ? "saving" : "running";
@@ -233,7 +234,7 @@ void mover_note_swept(const struct mover *m, json_t *swept)
 		const bool was_out = !n->in[m->job.back] && !m->job.strays;
 		const bool is_copied =
 		    n->rule == REPLICA_RULE_NEVER ||
-		    (m->stage > STAGE_KEYS && !mover_copying_progress(m->copying, n).is_due);
+		    (m->stage > STAGE_KEYS && !mover_replicating_progress(m->copying, n).is_due);
 		const struct pipeline_progress p = pipeline_progress(m->pipeline, n);
 		if (name && (was_out || (p.is_done && !p.cannot_list && is_copied)))
 			json_object_set_new(swept, name, json_true());

@@ -50,7 +50,7 @@ struct mover {
 	struct mover_checkpoint *checkpoint;
 	struct mover_partial_copies *partial_copies;
 	struct mover_late_dumps *late_dumps;
-	struct mover_copying *copying;
+	struct mover_replicating *copying;
 	struct mover_saving *saving;
 	struct mover_dropping *dropping;
 

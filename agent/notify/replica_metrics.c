@@ -33,12 +33,12 @@ static void render_flag(const struct replica_family *f, const struct reported_se
 static void render_roles(const struct replica_family *f, const struct reported_server *s,
 			 struct scratch *out)
 {
-	const json_t *copy;
+	const json_t *instance;
 	size_t i;
-	json_array_foreach (json_object_get(s->report, "copies"), i, copy) {
+	json_array_foreach (json_object_get(s->report, "copies"), i, instance) {
 		prom_series(out, f->name, "", "pool", s->pool, "server", s->name, "address",
-			    text_of(copy, "address"), "rack", text_of(copy, "rack"), "role",
-			    text_of(copy, f->key), NULL);
+			    text_of(instance, "address"), "rack", text_of(instance, "rack"), "role",
+			    text_of(instance, f->key), NULL);
 		prom_value(out, 1);
 	}
 }
@@ -46,13 +46,13 @@ static void render_roles(const struct replica_family *f, const struct reported_s
 static void render_lags(const struct replica_family *f, const struct reported_server *s,
 			struct scratch *out)
 {
-	const json_t *copy;
+	const json_t *instance;
 	size_t i;
-	json_array_foreach (json_object_get(s->report, "copies"), i, copy) {
-		const json_t *lag = json_object_get(copy, f->key);
+	json_array_foreach (json_object_get(s->report, "copies"), i, instance) {
+		const json_t *lag = json_object_get(instance, f->key);
 		if (!json_is_integer(lag)) continue;
 		prom_series(out, f->name, "", "pool", s->pool, "server", s->name, "address",
-			    text_of(copy, "address"), "rack", text_of(copy, "rack"), NULL);
+			    text_of(instance, "address"), "rack", text_of(instance, "rack"), NULL);
 		prom_value(out, (uint64_t)json_integer_value(lag));
 	}
 }

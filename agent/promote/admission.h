@@ -36,8 +36,8 @@ enum admission {
 
 /* True if `copy` may be made a replica of `primary`. Otherwise `why` has the reason. `copy` must
  * answer. */
-bool admission_may_join(const struct server_case *c, const struct copy *primary,
-			const struct copy *copy, char why[REPORT_WHY_SIZE]);
+bool admission_may_join(const struct server_case *c, const struct instance *primary,
+			const struct instance *instance, char why[REPORT_WHY_SIZE]);
 
 /* Choose the first primary of a server that has no record yet, and put its record in *out. `why` is
  * set unless the result is ADMISSION_GOOD. */

@@ -13,30 +13,30 @@
 #define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 
 /* `primary` is NULL if the server has no working primary. */
-static void report_copy(const struct server_case *c, const struct copy *primary,
-			const struct copy *copy, struct replica_report *out)
+static void report_instance(const struct server_case *c, const struct instance *primary,
+			    const struct instance *instance, struct replica_report *out)
 {
-	const struct replica_view *v = &copy->view;
+	const struct replica_view *v = &instance->view;
 	char why[REPORT_WHY_SIZE];
 	*out = (struct replica_report){ .role = REPLICA_ROLE_AWAY, .lag_bytes = -1 };
-	memcpy(out->address, copy->address, sizeof(out->address));
-	memcpy(out->rack, copy->rack, sizeof(out->rack));
-	SAY(out->problem, "%s", copy->why);
-	out->failing_since_ms = copy->failing_since_ms;
-	if (!copy->is_answering) return;
-	if (copy == primary) {
+	memcpy(out->address, instance->address, sizeof(out->address));
+	memcpy(out->rack, instance->rack, sizeof(out->rack));
+	SAY(out->problem, "%s", instance->why);
+	out->failing_since_ms = instance->failing_since_ms;
+	if (!instance->is_answering) return;
+	if (instance == primary) {
 		out->role = REPLICA_ROLE_PRIMARY;
 		out->lag_bytes = 0;
-	} else if (primary && !fitness_check(c, primary, copy, why)) {
+	} else if (primary && !fitness_check(c, primary, instance, why)) {
 		SAY(out->problem, "it %.590s", why);
-	} else if (case_is_follower(c, copy)) {
-		const bool is_in_step =
-		    (v->role.is_linked || !primary) && lag_is_in_sync(c, copy, case_stale_us(c));
+	} else if (case_is_follower(c, instance)) {
+		const bool is_in_step = (v->role.is_linked || !primary) &&
+					lag_is_in_sync(c, instance, case_stale_us(c));
 		out->role = is_in_step ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;
-		if (copy->notes.is_slow && v->role.is_linked && !out->problem[0])
+		if (instance->memory.is_slow && v->role.is_linked && !out->problem[0])
 			SAY(out->problem, "it confirms too slowly: later than %u ms",
 			    c->settings.confirm_ms);
-		else if (copy->notes.is_sluggish && is_in_step && !out->problem[0] &&
+		else if (instance->memory.is_sluggish && is_in_step && !out->problem[0] &&
 			 c->settings.confirm_ms > LAG_WARNING_MS)
 			SAY(out->problem, "it needs more than %d ms to confirm a write",
 			    LAG_WARNING_MS);
@@ -44,46 +44,46 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 		const uint64_t all = primary->view.role.offset;
 		out->lag_bytes = all > v->role.offset ? (int64_t)(all - v->role.offset) : 0;
 	} else if (primary) {
-		admission_may_join(c, primary, copy, out->problem);
+		admission_may_join(c, primary, instance, out->problem);
 	}
 }
 
 /* Report the instance's data, so that an operator sees what `promote --lose-writes` would keep and
  * lose. `newest` is the instance that this command would promote, or NULL. */
-static void report_data(const struct server_case *c, const struct copy *newest,
-			const struct copy *copy, struct replica_data *out)
+static void report_data(const struct server_case *c, const struct instance *newest,
+			const struct instance *instance, struct replica_data *out)
 {
-	const struct replica_view *v = &copy->view;
+	const struct replica_view *v = &instance->view;
 	*out = (struct replica_data){ .is_reported = true,
-				      .is_loading = copy->is_answering && v->is_loading,
-				      .is_known = copy->is_answering && !v->is_loading };
+				      .is_loading = instance->is_answering && v->is_loading,
+				      .is_known = instance->is_answering && !v->is_loading };
 	if (!out->is_known) {
-		out->may_have_more = !newest || !progress_covers(c, newest, copy);
+		out->may_have_more = !newest || !progress_covers(c, newest, instance);
 		return;
 	}
 	out->key_count = replica_view_data_keys(v);
-	out->position = progress_position(c, copy);
-	out->has_proof = failover_has_proof(c, copy);
-	out->may_have_more = newest && !progress_contains(c, newest, copy);
+	out->position = progress_position(c, instance);
+	out->has_proof = failover_has_proof(c, instance);
+	out->may_have_more = newest && !progress_contains(c, newest, instance);
 }
 
 /* If a promotion would have to wait until some follower has finished its full sync, returns that
  * follower. Otherwise returns NULL. */
-static const struct copy *follower_in_the_way(const struct server_case *c)
+static const struct instance *follower_in_the_way(const struct server_case *c)
 {
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
-		const struct copy *copy = case_copy(c, follower->address);
+		const struct instance *instance = case_instance(c, follower->address);
 		const struct replica_client *client =
 		    replica_view_replica(&case_primary(c)->view, follower->process);
-		if (!copy || follower->state == FOLLOWER_HELD) continue;
-		if (follower->state == FOLLOWER_JOINING && copy->is_answering &&
-		    !copy->view.is_loading)
+		if (!instance || follower->state == FOLLOWER_HELD) continue;
+		if (follower->state == FOLLOWER_JOINING && instance->is_answering &&
+		    !instance->view.is_loading)
 			continue;
-		if (copy_is(copy, follower->process)
-			? !progress_has_data(c, copy)
-			: case_has_failed(c, copy) && client && client->is_in_full_sync)
-			return copy;
+		if (instance_is(instance, follower->process)
+			? !progress_has_data(c, instance)
+			: case_has_failed(c, instance) && client && client->is_in_full_sync)
+			return instance;
 	}
 	return NULL;
 }
@@ -94,13 +94,13 @@ static void explain_protection(const struct server_case *c, struct replica_set_r
 {
 	const struct replica_report *in_step = NULL, *other = NULL;
 	for (uint32_t i = 0; i < r->instance_count; i++) {
-		const struct replica_report *copy = &r->instances[i];
-		if (copy->role == REPLICA_ROLE_REPLICA) in_step = copy;
-		else if (copy->role != REPLICA_ROLE_PRIMARY && (!other || copy->problem[0]))
-			other = copy;
+		const struct replica_report *instance = &r->instances[i];
+		if (instance->role == REPLICA_ROLE_REPLICA) in_step = instance;
+		else if (instance->role != REPLICA_ROLE_PRIMARY && (!other || instance->problem[0]))
+			other = instance;
 	}
 	if (in_step && !c->record.alone) {
-		const struct copy *busy = follower_in_the_way(c);
+		const struct instance *busy = follower_in_the_way(c);
 		if (busy)
 			SAY(r->why, "a promotion would wait for the full sync of %s",
 			    busy->address);
@@ -115,9 +115,9 @@ static void explain_protection(const struct server_case *c, struct replica_set_r
 
 bool case_report(const struct server_case *c, struct replica_set_report *out)
 {
-	const struct copy *primary = case_primary(c);
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
+	const struct instance *primary = case_primary(c);
+	for (uint32_t i = 0; i < c->instance_count; i++)
+		if (c->instances[i]->is_listed && !c->instances[i]->is_tried) return false;
 	if (primary && !primary->is_answering && !case_has_failed(c, primary)) return false;
 	/* The primary counts as working if it is a master, and its run_id matches both the record
 	 * and its label. The label is a key on each instance that names the primary. It may be
@@ -128,7 +128,7 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 	 * is then aborted, the primary keeps working, but its label has the old term for a
 	 * moment. */
 	if (primary &&
-	    !(copy_is(primary, c->record.primary.process) && primary->view.role.is_master &&
+	    !(instance_is(primary, c->record.primary.process) && primary->view.role.is_master &&
 	      (primary->view.has_label
 		   ? strcmp(primary->view.label.process, c->record.primary.process) == 0
 		   : progress_has_data(c, primary))))
@@ -136,20 +136,20 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 	*out = (struct replica_set_report){ .term = c->has_record ? c->record.term : 0,
 					    .needs_operator = c->needs_operator };
 	const bool has_failed = c->has_record && !primary && c->why[0];
-	const struct copy *newest = has_failed ? forced_choice(c) : NULL;
-	for (uint32_t i = 0; i < c->copy_count && out->instance_count <= PRIMARIES_FOLLOWERS_MAX;
-	     i++) {
-		if (!c->copies[i]->is_listed) continue;
-		struct replica_report *copy = &out->instances[out->instance_count++];
-		report_copy(c, primary, c->copies[i], copy);
-		if (has_failed) report_data(c, newest, c->copies[i], &copy->data);
+	const struct instance *newest = has_failed ? forced_choice(c) : NULL;
+	for (uint32_t i = 0;
+	     i < c->instance_count && out->instance_count <= PRIMARIES_FOLLOWERS_MAX; i++) {
+		if (!c->instances[i]->is_listed) continue;
+		struct replica_report *instance = &out->instances[out->instance_count++];
+		report_instance(c, primary, c->instances[i], instance);
+		if (has_failed) report_data(c, newest, c->instances[i], &instance->data);
 	}
 	if (newest) memcpy(out->newest, newest->address, sizeof(out->newest));
 	if (primary) memcpy(out->primary, primary->address, sizeof(out->primary));
 	if (c->why[0]) SAY(out->why, "%s", c->why);
 	else if (primary) explain_protection(c, out);
-	else if (c->notes.switchover.phase == SWITCHOVER_PAUSED)
-		SAY(out->why, "%s is being made the primary", c->notes.switchover.target.address);
+	else if (c->memory.switchover.phase == SWITCHOVER_PAUSED)
+		SAY(out->why, "%s is being made the primary", c->memory.switchover.target.address);
 	else if (c->has_record)
 		SAY(out->why, "%s is being made the primary%s%s", c->record.primary.address,
 		    case_primary(c)->why[0] ? ": " : "", case_primary(c)->why);

@@ -13,7 +13,7 @@ enum {
 	FORGET_US = 600000000,
 };
 
-static void note_view(struct counting_notes *n, const struct replica_view *v)
+static void remember_view(struct counting_memory *n, const struct replica_view *v)
 {
 	n->asked_us = v->asked_us;
 	n->change_count = v->change_count;
@@ -33,7 +33,7 @@ static bool agent_writes(const struct server_case *c)
 void counting_watch(struct server_case *c)
 {
 	const struct replica_view *v = &case_primary(c)->view;
-	struct counting_notes *n = &c->notes.counting;
+	struct counting_memory *n = &c->memory.counting;
 	if (c->settings.moves_keys) c->moved_us = c->now_us;
 	if (v->asked_us == n->asked_us) return;
 	const bool is_first = n->asked_us == 0;
@@ -55,35 +55,35 @@ void counting_watch(struct server_case *c)
 		   v->change_count > n->change_count) {
 		n->suspect_us = c->now_us;
 	}
-	note_view(n, v);
+	remember_view(n, v);
 }
 
 bool counting_is_due(const struct server_case *c)
 {
-	const struct copy *primary = case_primary(c);
-	const struct counting_notes *n = &c->notes.counting;
+	const struct instance *primary = case_primary(c);
+	const struct counting_memory *n = &c->memory.counting;
 	return n->needs_count && !n->is_counted && c->settings.mode == CASE_IN_FORCE &&
-	       c->notes.well_us != 0 && c->notes.switchover.phase == SWITCHOVER_NONE &&
-	       copy_is(primary, c->record.primary.process) &&
+	       c->memory.well_us != 0 && c->memory.switchover.phase == SWITCHOVER_NONE &&
+	       instance_is(primary, c->record.primary.process) &&
 	       case_is_labelled_primary(c, primary) &&
 	       !replica_view_refuses_writes(&primary->view) &&
 	       (primary->view.min_replicas == 0 || primary->view.acking_count > 0);
 }
 
-void counting_note_sent(struct server_case *c)
+void counting_on_sent(struct server_case *c)
 {
-	c->notes.counting.needs_count = false;
-	c->notes.counting.is_counting = true;
+	c->memory.counting.needs_count = false;
+	c->memory.counting.is_counting = true;
 }
 
-void counting_note_own(struct server_case *c)
+void counting_on_own_count(struct server_case *c)
 {
 	const struct replica_view *v = &case_primary(c)->view;
-	struct counting_notes *n = &c->notes.counting;
+	struct counting_memory *n = &c->memory.counting;
 	if (v->progress > n->progress + 1) n->suspect_us = 0;
 	n->needs_count = false;
 	n->counted_us = c->now_us;
-	note_view(n, v);
+	remember_view(n, v);
 }
 
 struct data_position counting_cutoff(const struct server_case *c)
@@ -95,10 +95,10 @@ struct data_position counting_cutoff(const struct server_case *c)
 
 static bool record_writers(struct server_case *c, struct step *out)
 {
-	struct counting_notes *n = &c->notes.counting;
+	struct counting_memory *n = &c->memory.counting;
 	if (agent_writes(c) && c->record.has_uncounted_writes) return false;
 	if (n->uncounted_us != 0 && c->now_us >= n->uncounted_us + FORGET_US) n->uncounted_us = 0;
-	const bool is_early = c->now_us < c->notes.well_us + FORGET_US || n->suspect_us != 0;
+	const bool is_early = c->now_us < c->memory.well_us + FORGET_US || n->suspect_us != 0;
 	const bool exist = n->uncounted_us != 0 || (c->record.has_uncounted_writes && is_early);
 	if (exist == c->record.has_uncounted_writes) return false;
 	struct primary_record next = c->record;
@@ -109,9 +109,9 @@ static bool record_writers(struct server_case *c, struct step *out)
 
 bool counting_next(struct server_case *c, struct step *out)
 {
-	struct copy *primary = case_primary(c);
+	struct instance *primary = case_primary(c);
 	const struct replica_view *v = &primary->view;
-	const struct counting_notes *n = &c->notes.counting;
+	const struct counting_memory *n = &c->memory.counting;
 	if (record_writers(c, out)) return true;
 	if (c->record.cutoff.term == 0 && v->progress != 0) {
 		struct primary_record next = c->record;
@@ -123,5 +123,5 @@ bool counting_next(struct server_case *c, struct step *out)
 	case_hurry(c, JOINING_POLL_MS);
 	out->copies = (uint32_t)v->copies;
 	return c->now_us >= n->counted_us + JOINING_POLL_MS * 1000ULL &&
-	       step_order(out, STEP_MARK, primary);
+	       step_command(out, STEP_MARK, primary);
 }

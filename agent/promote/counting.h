@@ -32,12 +32,12 @@
 /* Compare the primary's last two views, to find writes that nobody has counted. */
 void counting_watch(struct server_case *c);
 /* Call it when the coordinator has incremented the counter, and has polled the primary again. */
-void counting_note_own(struct server_case *c);
+void counting_on_own_count(struct server_case *c);
 /* True if the coordinator should increment the counter, because the primary may have uncounted
  * writes. This increment is not a step: the caller sends it in the background. */
 bool counting_is_due(const struct server_case *c);
 /* Call it after sending the command that counting_is_due() has asked for. */
-void counting_note_sent(struct server_case *c);
+void counting_on_sent(struct server_case *c);
 /* Put the next step for the counter in *out. Returns false if there is nothing to do now. The
  * primary must be active (healthy_primary_is_active()) and accept writes. */
 bool counting_next(struct server_case *c, struct step *out);

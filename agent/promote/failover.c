@@ -19,11 +19,11 @@ enum { WAITING_POLL_MS = 100, REASON_SIZE = REPORT_WHY_SIZE / 2 };
 /* True if the follower has kept the data that it got from the primary. It can lose that data in two
  * ways: a failed full sync leaves the follower empty, and a full sync from a restarted primary
  * overwrites the data. */
-static bool has_kept_data(const struct server_case *c, const struct copy *copy)
+static bool has_kept_data(const struct server_case *c, const struct instance *instance)
 {
-	return progress_has_data(c, copy) &&
+	return progress_has_data(c, instance) &&
 	       !(restart_has_happened(c) &&
-		 strcmp(copy->view.role.history, case_primary(c)->view.role.history) == 0 &&
+		 strcmp(instance->view.role.history, case_primary(c)->view.role.history) == 0 &&
 		 case_primary(c)->view.role.is_master);
 }
 
@@ -38,35 +38,36 @@ static bool has_kept_data(const struct server_case *c, const struct copy *copy)
  * but because it keeps the old primary writable. */
 static bool matters(const struct server_case *c, const struct follower_entry *follower)
 {
-	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
-	if (follower->state == FOLLOWER_JOINING && copy_is(copy, follower->process))
-		return copy->view.is_loading || progress_is_known(c, copy) ||
-		       replica_view_is_at_offset(&copy->view);
+	const struct instance *primary = case_primary(c),
+			      *instance = case_instance(c, follower->address);
+	if (follower->state == FOLLOWER_JOINING && instance_is(instance, follower->process))
+		return instance->view.is_loading || progress_is_known(c, instance) ||
+		       replica_view_is_at_offset(&instance->view);
 	if (follower->state != FOLLOWER_HELD) return true;
 	return c->settings.confirm_ms == 0 && primary && !primary->is_answering &&
-	       !primary->is_refusing && !(copy && copy->is_answering);
+	       !primary->is_refusing && !(instance && instance->is_answering);
 }
 
-static bool has_writes_of(const struct server_case *c, const struct copy *copy,
+static bool has_writes_of(const struct server_case *c, const struct instance *instance,
 			  const struct follower_entry *follower)
 {
-	const struct copy *other = case_copy(c, follower->address);
-	if (copy_is(other, follower->process) && has_kept_data(c, other))
-		return progress_contains(c, copy, other);
-	return other && progress_covers(c, copy, other);
+	const struct instance *other = case_instance(c, follower->address);
+	if (instance_is(other, follower->process) && has_kept_data(c, other))
+		return progress_contains(c, instance, other);
+	return other && progress_covers(c, instance, other);
 }
 
-bool failover_has_proof(const struct server_case *c, const struct copy *copy)
+bool failover_has_proof(const struct server_case *c, const struct instance *instance)
 {
 	uint32_t count = 0;
-	if (c->record.alone || c->record.is_unverified || !copy->is_answering ||
-	    !progress_has_data(c, copy) || fitness_is_damaged(c, copy) ||
-	    primary_record_is_damaged(&c->record, copy->address))
+	if (c->record.alone || c->record.is_unverified || !instance->is_answering ||
+	    !progress_has_data(c, instance) || fitness_is_damaged(c, instance) ||
+	    primary_record_is_damaged(&c->record, instance->address))
 		return false;
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		if (!matters(c, follower)) continue;
-		if (!has_writes_of(c, copy, follower)) return false;
+		if (!has_writes_of(c, instance, follower)) return false;
 		count++;
 	}
 	return count > 0;
@@ -74,21 +75,23 @@ bool failover_has_proof(const struct server_case *c, const struct copy *copy)
 
 /* True if `copy` may become the primary. The failed primary cannot be asked, so `copy` is compared
  * with the primary's version and settings as saved in the record. */
-static bool may_succeed(const struct server_case *c, const struct copy *copy, char *why)
+static bool may_succeed(const struct server_case *c, const struct instance *instance, char *why)
 {
-	return (copy->is_listed || case_is_follower(c, copy)) &&
-	       !copy_is(copy, c->record.primary.process) && fitness_check(c, NULL, copy, why);
+	return (instance->is_listed || case_is_follower(c, instance)) &&
+	       !instance_is(instance, c->record.primary.process) &&
+	       fitness_check(c, NULL, instance, why);
 }
 
-static bool is_wished(const struct server_case *c, const struct copy *copy)
+static bool is_wished(const struct server_case *c, const struct instance *instance)
 {
-	return c->has_wish && strcmp(c->wish.to, copy->address) == 0;
+	return c->has_wish && strcmp(c->wish.to, instance->address) == 0;
 }
 
 /* True if `a` is a better successor than `b`. Both must have proof. The operator's choice wins.
  * Otherwise prefer the instance that is further ahead, because the other followers can replicate
  * from it without a full sync. */
-static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
+static bool is_better(const struct server_case *c, const struct instance *a,
+		      const struct instance *b)
 {
 	if (is_wished(c, a) || is_wished(c, b)) return is_wished(c, a);
 	const bool follows = case_is_follower(c, a);
@@ -103,15 +106,15 @@ static bool is_better(const struct server_case *c, const struct copy *a, const s
 }
 
 /* Returns the best fit instance that has proof, or NULL. */
-static struct copy *best_successor(const struct server_case *c)
+static struct instance *best_successor(const struct server_case *c)
 {
-	struct copy *best = NULL;
+	struct instance *best = NULL;
 	char why[REPORT_WHY_SIZE];
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		if (failover_has_proof(c, copy) && may_succeed(c, copy, why) &&
-		    (!best || is_better(c, copy, best)))
-			best = copy;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		if (failover_has_proof(c, instance) && may_succeed(c, instance, why) &&
+		    (!best || is_better(c, instance, best)))
+			best = instance;
 	}
 	return best;
 }
@@ -132,22 +135,23 @@ enum outlook {
 static enum outlook judge_follower(const struct server_case *c,
 				   const struct follower_entry *follower, char *why)
 {
-	const struct copy *copy = case_copy(c, follower->address);
-	const bool is_same = copy && copy_is(copy, follower->process);
+	const struct instance *instance = case_instance(c, follower->address);
+	const bool is_same = instance && instance_is(instance, follower->process);
 	const char *fault = "does not answer";
-	if (copy) fault = copy->is_answering ? "has restarted" : copy_silence(copy);
-	if (is_same && copy->view.is_loading) {
+	if (instance) fault = instance->is_answering ? "has restarted" : instance_silence(instance);
+	if (is_same && instance->view.is_loading) {
 		SAY(why, "replica %.100s is loading its data", follower->address);
 		return OUTLOOK_UNKNOWN;
 	}
 	if (is_same) {
-		if (has_kept_data(c, copy)) return OUTLOOK_SAFE;
+		if (has_kept_data(c, instance)) return OUTLOOK_SAFE;
 		fault = "has lost its data";
 	}
 	SAY(why, "replica %.100s %s, and may have been the only one with some writes",
 	    follower->address, fault);
-	return !copy || copy->is_answering || case_has_failed(c, copy) ? OUTLOOK_LOSSY
-								       : OUTLOOK_UNKNOWN;
+	return !instance || instance->is_answering || case_has_failed(c, instance)
+		   ? OUTLOOK_LOSSY
+		   : OUTLOOK_UNKNOWN;
 }
 
 /* Called when the followers have kept their data, but no fit instance has proof. The timing of the
@@ -158,16 +162,17 @@ static enum outlook judge_follower(const struct server_case *c,
 static enum outlook judge_fitness(const struct server_case *c, char *why)
 {
 	char reason[REPORT_WHY_SIZE];
-	bool any_fit = false, all_cut = true;
+	bool any_fit = false, all_detached = true;
 	SAY(why, "no replica has its data");
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		const struct copy *copy = c->copies[i];
-		if (!case_is_follower(c, copy) || case_follows_as(c, copy, FOLLOWER_HELD)) continue;
-		all_cut &= replica_view_is_cut(&copy->view);
-		if (may_succeed(c, copy, reason)) any_fit = true;
-		else SAY(why, "replica %.80s %.200s", copy->address, reason);
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		if (!case_is_follower(c, instance) || case_follows_as(c, instance, FOLLOWER_HELD))
+			continue;
+		all_detached &= replica_view_is_detached(&instance->view);
+		if (may_succeed(c, instance, reason)) any_fit = true;
+		else SAY(why, "replica %.80s %.200s", instance->address, reason);
 	}
-	return any_fit && !all_cut ? OUTLOOK_SAFE : OUTLOOK_LOSSY;
+	return any_fit && !all_detached ? OUTLOOK_SAFE : OUTLOOK_LOSSY;
 }
 
 /* Judge whether a promotion would keep every acknowledged write. If not, `why` gets the reason. */
@@ -186,12 +191,12 @@ static enum outlook judge(const struct server_case *c, char *why)
 	}
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
-		const struct copy *copy = case_copy(c, follower->address);
+		const struct instance *instance = case_instance(c, follower->address);
 		/* Once `outlook` is OUTLOOK_LOSSY, it cannot change any more. The loop then judges
 		 * only the followers that do not answer, so that `why` names such a follower if
 		 * there is one. */
 		if (!matters(c, follower) ||
-		    (outlook == OUTLOOK_LOSSY && copy && copy->is_answering))
+		    (outlook == OUTLOOK_LOSSY && instance && instance->is_answering))
 			continue;
 		const enum outlook one = judge_follower(c, follower, why);
 		if (one != OUTLOOK_SAFE && outlook != OUTLOOK_LOSSY) outlook = one;
@@ -201,15 +206,15 @@ static enum outlook judge(const struct server_case *c, char *why)
 
 /* --- steps --------------------------------------------------------------------------------- */
 
-static bool record_successor(struct server_case *c, const struct copy *best, const char *fault,
+static bool record_successor(struct server_case *c, const struct instance *best, const char *fault,
 			     struct step *out)
 {
 	struct primary_record next = new_term_record(c, best);
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		const struct copy *copy = c->copies[i];
-		if (copy == best || copy_is(copy, c->record.primary.process)) continue;
-		if (failover_has_proof(c, copy)) new_term_keep_follower(&next, copy);
-		if (case_is_follower(c, copy) || !next.alone) new_term_expect_replica(c);
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		if (instance == best || instance_is(instance, c->record.primary.process)) continue;
+		if (failover_has_proof(c, instance)) new_term_keep_follower(&next, instance);
+		if (case_is_follower(c, instance) || !next.alone) new_term_expect_replica(c);
 	}
 	c->retired = c->record.primary;
 	c->dismiss_us = c->now_us;
@@ -218,9 +223,10 @@ static bool record_successor(struct server_case *c, const struct copy *best, con
 			   (unsigned long long)next.term, c->record.primary.address, fault);
 }
 
-static bool refuse_wished(const struct server_case *c, const struct copy *best, struct step *out)
+static bool refuse_wished(const struct server_case *c, const struct instance *best,
+			  struct step *out)
 {
-	const struct copy *wished = case_copy(c, c->wish.to);
+	const struct instance *wished = case_instance(c, c->wish.to);
 	char why[REPORT_WHY_SIZE];
 	if (wished && wished->is_answering && !fitness_check(c, NULL, wished, why))
 		return step_refuse(out, "%.100s %.300s. %.100s can take over", c->wish.to, why,
@@ -232,14 +238,14 @@ static bool refuse_wished(const struct server_case *c, const struct copy *best, 
 static bool promote(struct server_case *c, const char *fault, struct step *out)
 {
 	if (new_term_raise(c, out)) return true;
-	if (!new_term_cut_followers(c, out)) return out->kind != STEP_NONE;
-	struct copy *best = best_successor(c);
+	if (!new_term_detach_followers(c, out)) return out->kind != STEP_NONE;
+	struct instance *best = best_successor(c);
 	if (!best) return false;
 	if (c->has_wish && c->wish.to[0] && !is_wished(c, best))
 		return c->wish.lose_writes ? forced_next(c, fault, out)
 					   : refuse_wished(c, best, out);
 	if (best == case_primary(c)) return restart_go_on(c, best, true, out);
-	if (best->view.role.is_replica && !new_term_cut(c, best, out))
+	if (best->view.role.is_replica && !new_term_detach(c, best, out))
 		return out->kind != STEP_NONE;
 	return record_successor(c, best, fault, out);
 }
@@ -264,14 +270,15 @@ static void offer_loss(struct server_case *c)
 {
 	const struct advice_names names = { .pool = c->settings.pool,
 					    .server = c->settings.server };
-	const struct copy *choice = forced_choice(c);
+	const struct instance *choice = forced_choice(c);
 	bool is_one_away = false;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		const struct copy *copy = c->copies[i];
-		is_one_away |= !copy->is_answering;
-		const bool forbids = copy->is_answering && copy->is_listed && copy->forbidden[0] &&
-				     !(choice && progress_contains(c, choice, copy));
-		if (copy_refusal(copy) == FAULT_NONE && !forbids) continue;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		is_one_away |= !instance->is_answering;
+		const bool forbids = instance->is_answering && instance->is_listed &&
+				     instance->forbidden[0] &&
+				     !(choice && progress_contains(c, choice, instance));
+		if (instance_refusal(instance) == FAULT_NONE && !forbids) continue;
 		call_operator(
 		    c, "no replica is promoted while an instance runs and refuses the coordinator");
 		return;
@@ -289,14 +296,14 @@ static void offer_loss(struct server_case *c)
  * one. */
 static bool without_proof(struct server_case *c, const char *fault, char *why, struct step *out)
 {
-	const struct copy *loading = forced_loading_copy(c);
+	const struct instance *loading = forced_loading_instance(c);
 	if (loading) {
 		SAY(why, "%.100s is loading its data",
 		    loading == case_primary(c) ? "it" : loading->address);
 		explain(c, fault, why);
 		return false;
 	}
-	const struct copy *more =
+	const struct instance *more =
 	    restart_has_happened(c) ? restart_obstacle(c, case_primary(c)) : NULL;
 	if (more && c->record.alone && !progress_is_known(c, case_primary(c)))
 		SAY(why,
@@ -318,7 +325,7 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
  * the counter. */
 static bool has_safer_successor(const struct server_case *c)
 {
-	const struct copy *best = best_successor(c);
+	const struct instance *best = best_successor(c);
 	return best && case_is_follower(c, best) &&
 	       !progress_surely_contains(c, case_primary(c), best);
 }
@@ -326,7 +333,7 @@ static bool has_safer_successor(const struct server_case *c)
 bool failover_next(struct server_case *c, const char *fault, struct step *out)
 {
 	char why[REASON_SIZE] = "";
-	const struct copy *primary = case_primary(c);
+	const struct instance *primary = case_primary(c);
 	const enum outlook outlook = judge(c, why);
 	explain(c, fault, outlook == OUTLOOK_SAFE ? "a replica is being promoted" : why);
 	case_hurry(c, WAITING_POLL_MS);
@@ -340,7 +347,7 @@ bool failover_next(struct server_case *c, const char *fault, struct step *out)
 		return promote(c, fault, out);
 	const bool accepts_loss = c->has_wish && c->wish.lose_writes;
 	if (accepts_loss && c->wish.to[0]) return forced_next(c, fault, out);
-	const struct copy *leader = restart_leader(c);
+	const struct instance *leader = restart_leader(c);
 	if (leader && !has_safer_successor(c))
 		return restart_go_on(c, leader, leader == primary && failover_has_proof(c, leader),
 				     out);
@@ -350,6 +357,6 @@ bool failover_next(struct server_case *c, const char *fault, struct step *out)
 		    c, ADVISE(PROMOTE, .pool = c->settings.pool, .server = c->settings.server));
 	}
 	if (outlook != OUTLOOK_LOSSY) return false;
-	if (accepts_loss && !forced_loading_copy(c)) return forced_next(c, fault, out);
+	if (accepts_loss && !forced_loading_instance(c)) return forced_next(c, fault, out);
 	return without_proof(c, fault, why, out);
 }

@@ -39,7 +39,7 @@
  */
 bool failover_next(struct server_case *c, const char *fault, struct step *out);
 /* True if the instance answers, and is known to have every acknowledged write. */
-bool failover_has_proof(const struct server_case *c, const struct copy *copy);
+bool failover_has_proof(const struct server_case *c, const struct instance *instance);
 /* True if a fit instance is known to have every acknowledged write. */
 bool failover_is_possible(const struct server_case *c);
 

@@ -117,17 +117,17 @@ static bool has_evicted(const struct instance_traits *primary, const struct repl
 		(primary->version != 0 && primary->eviction == EVICTS_NOTHING));
 }
 
-static bool check_health(const struct server_case *c, const struct copy *copy, char *why)
+static bool check_health(const struct server_case *c, const struct instance *instance, char *why)
 {
-	const struct replica_view *v = &copy->view;
-	if (copy->forbidden[0]) SAY(why, "forbids %s", copy->forbidden);
+	const struct replica_view *v = &instance->view;
+	if (instance->forbidden[0]) SAY(why, "forbids %s", instance->forbidden);
 	else if (replica_view_refuses_writes(v))
 		SAY(why, "cannot write to its disk; fix that, then send it BGSAVE");
-	else if (c->now_us < copy->notes.rest_until_us)
+	else if (c->now_us < instance->memory.rest_until_us)
 		SAY(why,
 		    "is not in sync after three full syncs; see its log and the primary's. The "
 		    "next try is after %u min, or when it restarts",
-		    copy->notes.rest_minutes);
+		    instance->memory.rest_minutes);
 	else return true;
 	return false;
 }
@@ -146,16 +146,16 @@ static bool check_damage(const struct instance_traits *primary, const struct rep
 }
 
 /* If `primary` is NULL, compare with the primary's settings in the record. */
-static bool check_settings(const struct server_case *c, const struct copy *primary,
-			   const struct copy *copy, char *why)
+static bool check_settings(const struct server_case *c, const struct instance *primary,
+			   const struct instance *instance, char *why)
 {
 	const struct instance_traits *traits = primary ? &primary->view.traits : &c->record.traits;
-	const struct replica_view *v = &copy->view;
+	const struct replica_view *v = &instance->view;
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
-	if (primary && !case_is_follower(c, copy))
+	if (primary && !case_is_follower(c, instance))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
 	/* The same keys can take more memory on this instance than on the primary. */
-	if (progress_has_data(c, copy) && data_bytes(v) > needed_bytes)
+	if (progress_has_data(c, instance) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
 	if (traits->version != 0 && !c->settings.accepts_worse &&
 	    (!check_eviction_and_disk(traits, &v->traits, why) ||
@@ -171,47 +171,50 @@ static bool check_settings(const struct server_case *c, const struct copy *prima
 	return false;
 }
 
-bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
-		   char why[REPORT_WHY_SIZE])
+bool fitness_check(const struct server_case *c, const struct instance *primary,
+		   const struct instance *instance, char why[REPORT_WHY_SIZE])
 {
 	const struct instance_traits *traits = primary ? &primary->view.traits : &c->record.traits;
-	return (traits->version == 0 || check_version(traits, &copy->view.traits, why)) &&
-	       check_databases(c, traits, &copy->view.traits, why) && check_health(c, copy, why) &&
-	       check_damage(traits, &copy->view, why) && check_settings(c, primary, copy, why);
+	return (traits->version == 0 || check_version(traits, &instance->view.traits, why)) &&
+	       check_databases(c, traits, &instance->view.traits, why) &&
+	       check_health(c, instance, why) && check_damage(traits, &instance->view, why) &&
+	       check_settings(c, primary, instance, why);
 }
 
-bool fitness_is_good(const struct server_case *c, const struct copy *copy)
+bool fitness_is_good(const struct server_case *c, const struct instance *instance)
 {
 	char why[REPORT_WHY_SIZE];
-	const struct copy *primary = case_primary(c);
-	return fitness_check(c, copy_is(primary, c->record.primary.process) ? primary : NULL, copy,
-			     why);
+	const struct instance *primary = case_primary(c);
+	return fitness_check(c, instance_is(primary, c->record.primary.process) ? primary : NULL,
+			     instance, why);
 }
 
 /* True if the instance can catch up: it needs no full sync, or can read the primary's snapshot. An
  * unreadable snapshot would leave the instance empty. In Redis 7 each minor version has its own
  * snapshot format. From version 8 on, the minor versions mostly share a format. */
-static bool may_catch_up(const struct server_case *c, const struct copy *copy)
+static bool may_catch_up(const struct server_case *c, const struct instance *instance)
 {
-	const struct copy *primary = case_primary(c);
-	const struct instance_traits *own = &copy->view.traits, *theirs = &primary->view.traits;
-	if (own->version == 0 || can_follow(own, theirs) || progress_can_resume(c, copy, primary))
+	const struct instance *primary = case_primary(c);
+	const struct instance_traits *own = &instance->view.traits, *theirs = &primary->view.traits;
+	if (own->version == 0 || can_follow(own, theirs) ||
+	    progress_can_resume(c, instance, primary))
 		return true;
 	return own->is_valkey == theirs->is_valkey && own->version >= 8000 &&
 	       own->version / 1000 == theirs->version / 1000;
 }
 
-bool fitness_can_follow(const struct server_case *c, const struct copy *copy)
+bool fitness_can_follow(const struct server_case *c, const struct instance *instance)
 {
 	char why[REPORT_WHY_SIZE];
 	const struct instance_traits *traits = &case_primary(c)->view.traits;
-	return may_catch_up(c, copy) && check_databases(c, traits, &copy->view.traits, why) &&
-	       check_health(c, copy, why) && check_damage(traits, &copy->view, why);
+	return may_catch_up(c, instance) &&
+	       check_databases(c, traits, &instance->view.traits, why) &&
+	       check_health(c, instance, why) && check_damage(traits, &instance->view, why);
 }
 
-bool fitness_is_damaged(const struct server_case *c, const struct copy *copy)
+bool fitness_is_damaged(const struct server_case *c, const struct instance *instance)
 {
-	return copy->view.skipped_count > 0 || has_evicted(&c->record.traits, &copy->view);
+	return instance->view.skipped_count > 0 || has_evicted(&c->record.traits, &instance->view);
 }
 
 bool fitness_same_traits(const struct instance_traits *a, const struct instance_traits *b)

@@ -8,43 +8,48 @@
  * from a backup, or may be an unrelated Redis. Promote such an instance only in two cases: the
  * operator has named it, or all instances answer. In the second case no better candidate can have
  * been overlooked. */
-static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
+static bool may_be_forced(const struct server_case *c, const struct instance *instance,
+			  bool is_named)
 {
-	const struct replica_view *v = &copy->view;
-	if (!copy->is_listed || !copy->is_answering || v->is_loading || copy->forbidden[0])
+	const struct replica_view *v = &instance->view;
+	if (!instance->is_listed || !instance->is_answering || v->is_loading ||
+	    instance->forbidden[0])
 		return false;
-	return progress_has_data(c, copy) ||
+	return progress_has_data(c, instance) ||
 	       (!v->has_label && (!replica_view_has_data(v) || is_named || case_all_answer(c)));
 }
 
-static bool is_sound(const struct server_case *c, const struct copy *copy)
+static bool is_sound(const struct server_case *c, const struct instance *instance)
 {
-	return fitness_is_good(c, copy) && !primary_record_is_damaged(&c->record, copy->address);
+	return fitness_is_good(c, instance) &&
+	       !primary_record_is_damaged(&c->record, instance->address);
 }
 
-static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
+static bool is_better(const struct server_case *c, const struct instance *a,
+		      const struct instance *b)
 {
 	const int order = progress_rank(c, a, b);
 	if (order != 0) return order > 0;
 	return is_sound(c, a) != is_sound(c, b) ? is_sound(c, a) : new_term_prefers(a, b);
 }
 
-struct copy *forced_choice(const struct server_case *c)
+struct instance *forced_choice(const struct server_case *c)
 {
-	struct copy *best = NULL;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		if (may_be_forced(c, copy, false) && (!best || is_better(c, copy, best)))
-			best = copy;
+	struct instance *best = NULL;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		if (may_be_forced(c, instance, false) && (!best || is_better(c, instance, best)))
+			best = instance;
 	}
 	return best;
 }
 
-const struct copy *forced_loading_copy(const struct server_case *c)
+const struct instance *forced_loading_instance(const struct server_case *c)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		const struct copy *copy = c->copies[i];
-		if (copy->is_listed && copy->is_answering && copy->view.is_loading) return copy;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		if (instance->is_listed && instance->is_answering && instance->view.is_loading)
+			return instance;
 	}
 	return NULL;
 }
@@ -52,16 +57,16 @@ const struct copy *forced_loading_copy(const struct server_case *c)
 bool forced_next(struct server_case *c, const char *fault, struct step *out)
 {
 	const char *to = c->wish.to;
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (!c->copies[i]->is_tried || c->copies[i]->is_in_handshake) return false;
-	struct copy *choice = to[0] ? case_copy(c, to) : forced_choice(c);
+	for (uint32_t i = 0; i < c->instance_count; i++)
+		if (!c->instances[i]->is_tried || c->instances[i]->is_in_handshake) return false;
+	struct instance *choice = to[0] ? case_instance(c, to) : forced_choice(c);
 	if (!choice || !may_be_forced(c, choice, true))
 		return step_refuse(out,
 				   "%s does not answer, is loading, or is not an instance of %s",
 				   to[0] ? to : "each candidate either", c->settings.server);
 	if (new_term_raise(c, out)) return true;
-	if (!new_term_cut_followers(c, out) || choice->is_busy ||
-	    (choice->view.role.is_replica && !new_term_cut(c, choice, out)))
+	if (!new_term_detach_followers(c, out) || choice->is_busy ||
+	    (choice->view.role.is_replica && !new_term_detach(c, choice, out)))
 		return out->kind != STEP_NONE;
 	struct primary_record next = new_term_record(c, choice);
 	next.intact_since = next.term;

@@ -18,10 +18,10 @@
 #include "agent/promote/server_case.h"
 
 /* Returns the most up-to-date instance that may be promoted, or NULL. */
-struct copy *forced_choice(const struct server_case *c);
+struct instance *forced_choice(const struct server_case *c);
 /* Returns a listed instance that is still loading its data, or NULL. Until it has finished, nobody
  * knows how up to date that instance is. */
-const struct copy *forced_loading_copy(const struct server_case *c);
+const struct instance *forced_loading_instance(const struct server_case *c);
 /* Handle an operator's request that has `lose_writes` set, and put the next step in *out. Returns
  * false if nothing can be done yet. `fault` says what is wrong with the primary. */
 bool forced_next(struct server_case *c, const char *fault, struct step *out);

@@ -17,8 +17,8 @@ enum { RELEASE_US = 5000000 };
 
 bool healthy_primary_is_active(const struct server_case *c)
 {
-	const struct copy *primary = case_primary(c);
-	if (!copy_is(primary, c->record.primary.process)) return false;
+	const struct instance *primary = case_primary(c);
+	if (!instance_is(primary, c->record.primary.process)) return false;
 	const struct replica_view *v = &primary->view;
 	return v->role.is_master && v->label.term == c->record.term &&
 	       strcmp(v->label.process, v->role.process) == 0 &&
@@ -29,26 +29,26 @@ bool healthy_primary_is_active(const struct server_case *c)
  * delete the ACL users of replicas that are no longer followers. WAIT counts any replica, so an
  * unknown replica could be the only one that confirms a write. A promotion would then lose that
  * write. */
-static bool guard(struct server_case *c, struct copy *primary, struct step *out)
+static bool guard(struct server_case *c, struct instance *primary, struct step *out)
 {
 	const struct replica_view *v = &primary->view;
 	for (uint32_t i = 0; i < v->replica_count; i++) {
 		if (case_has_follower_process(c, v->replicas[i].process)) continue;
-		c->notes.needs_replica_since_us = 0;
+		c->memory.needs_replica_since_us = 0;
 		if (c->record.alone && c->record.cutoff.term == 0)
-			return step_order(out, STEP_GUARD, primary);
+			return step_command(out, STEP_GUARD, primary);
 		leaving_set_alone(c, "an unknown replica may have confirmed writes", out);
 		out->record.cutoff = (struct data_position){ 0 };
 		return true;
 	}
 	for (uint32_t i = 0; i < v->user_count; i++) {
 		if (case_has_follower_process(c, v->users[i])) continue;
-		c->notes.needs_replica_since_us = 0;
+		c->memory.needs_replica_since_us = 0;
 		memcpy(out->process, v->users[i], sizeof(out->process));
-		return step_order(out, STEP_REVOKE, primary);
+		return step_command(out, STEP_REVOKE, primary);
 	}
-	if (c->notes.guarded_us != 0 && c->now_us < c->notes.guarded_us + RENEW_US) return false;
-	return step_order(out, STEP_GUARD, primary);
+	if (c->memory.guarded_us != 0 && c->now_us < c->memory.guarded_us + RENEW_US) return false;
+	return step_command(out, STEP_GUARD, primary);
 }
 
 static uint32_t wanted_copies(struct server_case *c, const struct replica_view *primary)
@@ -65,11 +65,11 @@ static uint32_t wanted_copies(struct server_case *c, const struct replica_view *
 	return lag_any_in_sync(c, asks_two ? case_stale_us(c) : IN_SYNC_US) ? 2 : 1;
 }
 
-static bool mark(struct server_case *c, struct copy *primary, struct step *out)
+static bool mark(struct server_case *c, struct instance *primary, struct step *out)
 {
 	const struct replica_view *v = &primary->view;
 	const uint32_t copies = wanted_copies(c, v);
-	if (v->copies != 2 || copies != 2) c->notes.needs_replica_since_us = 0;
+	if (v->copies != 2 || copies != 2) c->memory.needs_replica_since_us = 0;
 	if (v->copies == 1 && !c->record.alone && healthy_primary_is_active(c))
 		return leaving_set_alone(c, "somebody else has set its number of copies to 1", out);
 	if (healthy_primary_is_active(c) && v->copies == copies && v->min_replicas == copies - 1 &&
@@ -77,12 +77,13 @@ static bool mark(struct server_case *c, struct copy *primary, struct step *out)
 		return false;
 	if (replica_view_refuses_writes(v)) return false;
 	out->copies = copies;
-	return step_order(out, STEP_MARK, primary);
+	return step_command(out, STEP_MARK, primary);
 }
 
 /* Record the primary's version, settings and replication id. If the primary dies, even a new
  * coordinator can then check which replicas are fit, and which have its data. */
-static bool record_traits(const struct server_case *c, const struct copy *primary, struct step *out)
+static bool record_traits(const struct server_case *c, const struct instance *primary,
+			  struct step *out)
 {
 	const struct replica_view *v = &primary->view;
 	if (!healthy_primary_is_active(c) || (fitness_same_traits(&c->record.traits, &v->traits) &&
@@ -108,15 +109,15 @@ static bool record_traits(const struct server_case *c, const struct copy *primar
  * the file. */
 static bool resave(const struct server_case *c, struct step *out)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		const struct replica_view *v = &copy->view;
-		if (!copy->is_listed || !copy->is_answering || copy->is_busy ||
-		    (copy != case_primary(c) && !case_is_follower(c, copy)))
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		const struct replica_view *v = &instance->view;
+		if (!instance->is_listed || !instance->is_answering || instance->is_busy ||
+		    (instance != case_primary(c) && !case_is_follower(c, instance)))
 			continue;
 		if (replica_view_has_new_rewrite(v) || replica_view_has_new_acl_save(v) ||
 		    replica_view_has_lost_saved_user(v))
-			return step_order(out, STEP_RESAVE, copy);
+			return step_command(out, STEP_RESAVE, instance);
 	}
 	return false;
 }
@@ -126,21 +127,22 @@ static bool resave(const struct server_case *c, struct step *out)
  * replies that are still outstanding. */
 static bool dismiss(struct server_case *c, struct step *out)
 {
-	struct copy *retired = case_copy(c, c->retired.address);
-	if (!copy_is(retired, c->retired.process) || retired == case_primary(c)) c->dismiss_us = 0;
+	struct instance *retired = case_instance(c, c->retired.address);
+	if (!instance_is(retired, c->retired.process) || retired == case_primary(c))
+		c->dismiss_us = 0;
 	if (c->dismiss_us == 0) return false;
 	case_hurry(c, JOINING_POLL_MS);
 	if (c->now_us < c->dismiss_us || retired->is_busy) return false;
 	c->dismiss_us = 0;
-	return step_order(out, STEP_DISMISS, retired);
+	return step_command(out, STEP_DISMISS, retired);
 }
 
-static bool clear_alone(struct server_case *c, const struct copy *primary, struct step *out)
+static bool clear_alone(struct server_case *c, const struct instance *primary, struct step *out)
 {
 	if (!c->record.alone || primary->view.copies != 2) return false;
-	if (c->notes.needs_replica_since_us == 0)
-		c->notes.needs_replica_since_us = primary->view.asked_us;
-	if (!lag_any_has_all(c, c->notes.needs_replica_since_us)) return false;
+	if (c->memory.needs_replica_since_us == 0)
+		c->memory.needs_replica_since_us = primary->view.asked_us;
+	if (!lag_any_has_all(c, c->memory.needs_replica_since_us)) return false;
 	struct primary_record next = c->record;
 	next.alone = false;
 	return step_record(out, &next, "a replica has every acknowledged write");
@@ -148,23 +150,23 @@ static bool clear_alone(struct server_case *c, const struct copy *primary, struc
 
 /* --- a server that the coordinator no longer manages --------------------------------------- */
 
-static bool release(struct server_case *c, struct copy *primary, struct step *out)
+static bool release(struct server_case *c, struct instance *primary, struct step *out)
 {
-	if (c->now_us < c->notes.plain_us + RELEASE_US) return false;
-	if (c->notes.is_released) return step_order(out, STEP_FORGET, NULL);
-	return step_order(out, STEP_RELEASE, primary);
+	if (c->now_us < c->memory.plain_us + RELEASE_US) return false;
+	if (c->memory.is_released) return step_command(out, STEP_FORGET, NULL);
+	return step_command(out, STEP_RELEASE, primary);
 }
 
 bool healthy_primary_next(struct server_case *c, struct step *out)
 {
-	struct copy *primary = case_primary(c);
+	struct instance *primary = case_primary(c);
 	const enum case_mode mode = c->settings.mode;
 	if (mode == CASE_HANDED_OVER) {
 		bool must_wait = false;
 		return joining_end_pauses(c, out, &must_wait) ||
 		       (!must_wait && release(c, primary, out));
 	}
-	if (!primary->view.role.is_master) return step_order(out, STEP_LEAD, primary);
+	if (!primary->view.role.is_master) return step_command(out, STEP_LEAD, primary);
 	if (mode == CASE_CANDIDATE) return mark(c, primary, out);
 	const bool is_over = mode == CASE_PLAIN && primary->is_listed && c->record.alone &&
 			     c->record.follower_count == 0;

@@ -12,10 +12,10 @@ enum {
 	QUICK_AFTER_BITS = 0x7,
 };
 
-static void measure(struct copy *copy, const struct replica_view *primary)
+static void measure(struct instance *instance, const struct replica_view *primary)
 {
-	struct copy_notes *n = &copy->notes;
-	const struct replica_view *v = &copy->view;
+	struct instance_memory *n = &instance->memory;
+	const struct replica_view *v = &instance->view;
 	if (!v->role.is_linked || v->is_loading ||
 	    strcmp(v->role.history, primary->role.history) != 0) {
 		n->nudged_us = n->progress.goal_us = 0;
@@ -32,19 +32,19 @@ static void measure(struct copy *copy, const struct replica_view *primary)
 /* True if the follower's confirmations can be trusted. They cannot if the follower is "damaged": it
  * has skipped writes or evicted keys, so it is missing data even though its replication offset is
  * right. */
-static bool can_confirm(const struct server_case *c, const struct copy *copy)
+static bool can_confirm(const struct server_case *c, const struct instance *instance)
 {
-	return case_follows_as(c, copy, FOLLOWER_ACTIVE) &&
-	       !primary_record_is_damaged(&c->record, copy->address);
+	return case_follows_as(c, instance, FOLLOWER_ACTIVE) &&
+	       !primary_record_is_damaged(&c->record, instance->address);
 }
 
 /* While the primary or the coordinator stalls, no lag is measured. So just after a stall, even
  * followers that have kept up seem to lag. This function detects a stall, and stores the current
  * time in `unseen_us`. leaving.c then waits for new measurements before it concludes that no
  * follower is in sync. */
-static void note_stall(struct server_case *c, const struct replica_view *primary)
+static void remember_stall(struct server_case *c, const struct replica_view *primary)
 {
-	struct case_notes *n = &c->notes;
+	struct case_memory *n = &c->memory;
 	const uint64_t interval_us = c->settings.interval_ms * 1000ULL;
 	if (primary->asked_us == n->asked_us) return;
 	if (primary->asked_us > n->asked_us + interval_us * 3 / 2 ||
@@ -56,73 +56,75 @@ static void note_stall(struct server_case *c, const struct replica_view *primary
 void lag_measure(struct server_case *c)
 {
 	const struct replica_view *primary = &case_primary(c)->view;
-	const bool is_new_history = strcmp(c->notes.history, primary->role.history) != 0;
-	snprintf(c->notes.history, sizeof(c->notes.history), "%.40s", primary->role.history);
-	note_stall(c, primary);
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		if (is_new_history) copy->notes.progress.goal_us = 0;
-		if (can_confirm(c, copy)) measure(copy, primary);
+	const bool is_new_history = strcmp(c->memory.history, primary->role.history) != 0;
+	snprintf(c->memory.history, sizeof(c->memory.history), "%.40s", primary->role.history);
+	remember_stall(c, primary);
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		if (is_new_history) instance->memory.progress.goal_us = 0;
+		if (can_confirm(c, instance)) measure(instance, primary);
 	}
 }
 
-bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+bool lag_has_kept_up(const struct server_case *c, const struct instance *instance, uint64_t age_us)
 {
 	const struct replica_view *primary = &case_primary(c)->view;
-	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
-	if (!follower || follower->state != FOLLOWER_ACTIVE || !copy->is_listed ||
-	    case_has_failed(c, copy))
+	const struct follower_entry *follower =
+	    primary_record_follower(&c->record, instance->address);
+	if (!follower || follower->state != FOLLOWER_ACTIVE || !instance->is_listed ||
+	    case_has_failed(c, instance))
 		return false;
-	if (copy->is_answering && (!can_confirm(c, copy) || !fitness_is_good(c, copy)))
+	if (instance->is_answering && (!can_confirm(c, instance) || !fitness_is_good(c, instance)))
 		return false;
-	return primary->acking_count > 0 && copy->notes.progress.proven_us != 0 &&
-	       copy->notes.progress.proven_us + age_us >= primary->asked_us;
+	return primary->acking_count > 0 && instance->memory.progress.proven_us != 0 &&
+	       instance->memory.progress.proven_us + age_us >= primary->asked_us;
 }
 
-bool lag_is_in_sync(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+bool lag_is_in_sync(const struct server_case *c, const struct instance *instance, uint64_t age_us)
 {
-	return !copy->notes.is_slow && lag_has_kept_up(c, copy, age_us);
+	return !instance->memory.is_slow && lag_has_kept_up(c, instance, age_us);
 }
 
 bool lag_any_in_sync(const struct server_case *c, uint64_t age_us)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (lag_is_in_sync(c, c->copies[i], age_us)) return true;
+	for (uint32_t i = 0; i < c->instance_count; i++)
+		if (lag_is_in_sync(c, c->instances[i], age_us)) return true;
 	return false;
 }
 
 bool lag_any_has_all(const struct server_case *c, uint64_t at_us)
 {
-	for (uint32_t i = 0; at_us != 0 && i < c->copy_count; i++)
-		if (lag_is_in_sync(c, c->copies[i], case_stale_us(c)) &&
-		    c->copies[i]->notes.progress.proven_us >= at_us)
+	for (uint32_t i = 0; at_us != 0 && i < c->instance_count; i++)
+		if (lag_is_in_sync(c, c->instances[i], case_stale_us(c)) &&
+		    c->instances[i]->memory.progress.proven_us >= at_us)
 			return true;
 	return false;
 }
 
 /* --- confirmations ------------------------------------------------------------------------- */
 
-static bool is_tested(const struct server_case *c, const struct copy *copy)
+static bool is_tested(const struct server_case *c, const struct instance *instance)
 {
-	return can_confirm(c, copy) && copy->view.role.is_linked && copy->notes.nudged_us != 0;
+	return can_confirm(c, instance) && instance->view.role.is_linked &&
+	       instance->memory.nudged_us != 0;
 }
 
 uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 {
-	const struct copy *primary = case_primary(c);
+	const struct instance *primary = case_primary(c);
 	uint32_t count = 0;
 	*limit_ms_out = c->settings.confirm_ms;
 	if (c->settings.mode != CASE_IN_FORCE || c->settings.confirm_ms == 0 ||
-	    !copy_is(primary, c->record.primary.process) || !primary->view.role.is_master ||
+	    !instance_is(primary, c->record.primary.process) || !primary->view.role.is_master ||
 	    replica_view_refuses_writes(&primary->view) ||
-	    c->notes.switchover.phase != SWITCHOVER_NONE)
+	    c->memory.switchover.phase != SWITCHOVER_NONE)
 		return 0;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		if (!is_tested(c, c->copies[i])) continue;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		if (!is_tested(c, c->instances[i])) continue;
 		count++;
 		/* Use a stricter limit while a follower is slow. Otherwise a follower that is right
 		 * at the limit would flap between slow and in sync. */
-		if (c->copies[i]->notes.is_slow)
+		if (c->instances[i]->memory.is_slow)
 			*limit_ms_out = c->settings.confirm_ms - c->settings.confirm_ms / 4;
 	}
 	return count;
@@ -131,22 +133,24 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 /* Find the line of the primary's INFO that has the instance's IP address and port. Returns NULL if
  * no line matches, or if several do. For example, no line matches if the instance announces a
  * different address to the primary. */
-static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
+static const struct replica_ack *ack_of(const struct server_case *c,
+					const struct instance *instance,
 					const struct replica_view *after)
 {
 	const struct replica_client *client =
-	    replica_view_replica(&case_primary(c)->view, copy->view.role.process);
+	    replica_view_replica(&case_primary(c)->view, instance->view.role.process);
 	const struct replica_ack *found = NULL;
 	for (uint32_t i = 0; client && i < after->ack_count; i++) {
 		const struct replica_ack *ack = &after->acks[i];
-		if (ack->port != copy->view.tcp_port || strcmp(ack->ip, client->ip) != 0) continue;
+		if (ack->port != instance->view.tcp_port || strcmp(ack->ip, client->ip) != 0)
+			continue;
 		if (found) return NULL;
 		found = ack;
 	}
 	return found;
 }
 
-static void note_confirmation(uint32_t *late_bits, bool *is_slow, bool is_late)
+static void remember_confirmation(uint32_t *late_bits, bool *is_slow, bool is_late)
 {
 	*late_bits = (*late_bits << 1 | is_late) & SLOW_WINDOW_BITS;
 	if (is_late && __builtin_popcount(*late_bits) >= SLOW_AFTER_LATE) *is_slow = true;
@@ -157,35 +161,37 @@ static bool test_counts(const struct server_case *c, const struct replica_view *
 {
 	uint32_t limit_ms = 0;
 	return lag_plan_test(c, &limit_ms) > 0 && after->ack_count > 0 &&
-	       strcmp(after->role.history, c->notes.history) == 0;
+	       strcmp(after->role.history, c->memory.history) == 0;
 }
 
-static bool was_late(const struct server_case *c, const struct copy *copy, uint64_t goal,
+static bool was_late(const struct server_case *c, const struct instance *instance, uint64_t goal,
 		     const struct replica_view *after)
 {
-	const struct replica_ack *ack = ack_of(c, copy, after);
+	const struct replica_ack *ack = ack_of(c, instance, after);
 	if (ack) return ack->offset < goal;
 	for (uint32_t i = 0; i < after->ack_count; i++)
 		if (after->acks[i].offset >= goal) return false;
 	return true;
 }
 
-void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after)
+void lag_on_test(struct server_case *c, uint64_t goal, const struct replica_view *after)
 {
-	for (uint32_t i = 0; i < c->copy_count && test_counts(c, after); i++) {
-		struct copy *copy = c->copies[i];
-		if (is_tested(c, copy))
-			note_confirmation(&copy->notes.late_bits, &copy->notes.is_slow,
-					  was_late(c, copy, goal, after));
+	for (uint32_t i = 0; i < c->instance_count && test_counts(c, after); i++) {
+		struct instance *instance = c->instances[i];
+		if (is_tested(c, instance))
+			remember_confirmation(&instance->memory.late_bits,
+					      &instance->memory.is_slow,
+					      was_late(c, instance, goal, after));
 	}
 }
 
-void lag_note_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early)
+void lag_on_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early)
 {
-	for (uint32_t i = 0; i < c->copy_count && test_counts(c, early); i++) {
-		struct copy *copy = c->copies[i];
-		if (is_tested(c, copy))
-			note_confirmation(&copy->notes.sluggish_bits, &copy->notes.is_sluggish,
-					  was_late(c, copy, goal, early));
+	for (uint32_t i = 0; i < c->instance_count && test_counts(c, early); i++) {
+		struct instance *instance = c->instances[i];
+		if (is_tested(c, instance))
+			remember_confirmation(&instance->memory.sluggish_bits,
+					      &instance->memory.is_sluggish,
+					      was_late(c, instance, goal, early));
 	}
 }

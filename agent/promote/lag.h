@@ -36,9 +36,9 @@ enum { LAG_WARNING_MS = 500 };
 void lag_measure(struct server_case *c);
 /* True if the instance is a fit follower, and lagged by at most `age_us` when the primary was last
  * polled. */
-bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us);
+bool lag_has_kept_up(const struct server_case *c, const struct instance *instance, uint64_t age_us);
 /* True if lag_has_kept_up() is true, and the instance is not slow. */
-bool lag_is_in_sync(const struct server_case *c, const struct copy *copy, uint64_t age_us);
+bool lag_is_in_sync(const struct server_case *c, const struct instance *instance, uint64_t age_us);
 bool lag_any_in_sync(const struct server_case *c, uint64_t age_us);
 /* True if some follower is in sync, and has all writes that the primary had at `at_us`. */
 bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
@@ -48,10 +48,10 @@ bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
 uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out);
 /* Process the result of a test. `goal` is the replication offset that followers had to confirm.
  * `after` is the primary's INFO at the end of the wait. */
-void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after);
+void lag_on_test(struct server_case *c, uint64_t goal, const struct replica_view *after);
 /* Process an intermediate result of a test. This result is used only to warn of a follower that
  * takes longer than LAG_WARNING_MS. `early` is the primary's INFO, taken at most LAG_WARNING_MS
  * after the test began. */
-void lag_note_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early);
+void lag_on_early_test(struct server_case *c, uint64_t goal, const struct replica_view *early);
 
 #endif

@@ -14,17 +14,17 @@ bool leaving_set_alone(const struct server_case *c, const char *why, struct step
 
 bool leaving_is_useless(const struct server_case *c, const struct follower_entry *follower)
 {
-	const struct copy *copy = case_copy(c, follower->address);
-	if (!copy || !copy->is_listed) return true;
-	if (copy->is_answering)
-		return !copy_is(copy, follower->process) || !fitness_is_good(c, copy);
+	const struct instance *instance = case_instance(c, follower->address);
+	if (!instance || !instance->is_listed) return true;
+	if (instance->is_answering)
+		return !instance_is(instance, follower->process) || !fitness_is_good(c, instance);
 	/* A silent follower is not useless while it is in a full sync. Its silence is normal,
 	 * because Redis answers nobody while it frees its old data, and disconnecting the follower
 	 * would restart the sync. If the follower is really dead, the primary closes the connection
 	 * after repl-timeout. */
 	const struct replica_client *client =
 	    replica_view_replica(&case_primary(c)->view, follower->process);
-	return case_has_failed(c, copy) && !(client && client->is_in_full_sync);
+	return case_has_failed(c, instance) && !(client && client->is_in_full_sync);
 }
 
 bool leaving_nobody_waits(const struct server_case *c)
@@ -35,11 +35,12 @@ bool leaving_nobody_waits(const struct server_case *c)
 
 bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower)
 {
-	const struct copy *copy = case_copy(c, follower->address);
+	const struct instance *instance = case_instance(c, follower->address);
 	if (!leaving_is_useless(c, follower)) return false;
-	if (!copy || !copy->is_listed || !leaving_nobody_waits(c)) return true;
-	if (copy->is_answering)
-		return !copy_is(copy, follower->process) || !fitness_can_follow(c, copy);
+	if (!instance || !instance->is_listed || !leaving_nobody_waits(c)) return true;
+	if (instance->is_answering)
+		return !instance_is(instance, follower->process) ||
+		       !fitness_can_follow(c, instance);
 	return !replica_view_replica(&case_primary(c)->view, follower->process);
 }
 
@@ -54,11 +55,12 @@ bool leaving_is_done(const struct server_case *c)
 	return true;
 }
 
-static const char *why_leaving(const struct copy *copy, const struct follower_entry *follower)
+static const char *why_leaving(const struct instance *instance,
+			       const struct follower_entry *follower)
 {
-	if (!copy || !copy->is_listed) return "was removed";
-	if (!copy->is_answering) return "does not answer";
-	return copy_is(copy, follower->process) ? "is unfit" : "has restarted";
+	if (!instance || !instance->is_listed) return "was removed";
+	if (!instance->is_answering) return "does not answer";
+	return instance_is(instance, follower->process) ? "is unfit" : "has restarted";
 }
 
 /* True if the primary cannot acknowledge a write without a replica. In that case every acknowledged
@@ -79,22 +81,23 @@ static bool expects_follower(const struct server_case *c)
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		any_stays |= !leaving_is_useless(c, follower) &&
-			     !case_copy(c, follower->address)->notes.is_slow;
+			     !case_instance(c, follower->address)->memory.is_slow;
 	}
-	const bool is_promoted = c->notes.recorded_us <= c->expect_until_us &&
-				 c->notes.well_us <= c->expect_until_us + stale_us;
-	const uint64_t early_us = is_promoted ? c->expect_until_us : c->notes.well_us + stale_us;
+	const bool is_promoted = c->memory.recorded_us <= c->expect_until_us &&
+				 c->memory.well_us <= c->expect_until_us + stale_us;
+	const uint64_t early_us = is_promoted ? c->expect_until_us : c->memory.well_us + stale_us;
 	const uint64_t asked_us = case_primary(c)->view.asked_us;
-	const bool is_early = asked_us < early_us || (c->notes.unseen_us > early_us &&
-						      asked_us < c->notes.unseen_us + stale_us);
+	const bool is_early = asked_us < early_us || (c->memory.unseen_us > early_us &&
+						      asked_us < c->memory.unseen_us + stale_us);
 	return any_stays && (is_early || lag_any_in_sync(c, stale_us));
 }
 
-static bool may_have_its_data(const struct server_case *c, const struct copy *copy,
+static bool may_have_its_data(const struct server_case *c, const struct instance *instance,
 			      const struct follower_entry *follower)
 {
-	return !copy->is_answering || (copy_is(copy, follower->process) &&
-				       !primary_record_is_damaged(&c->record, copy->address));
+	return !instance->is_answering ||
+	       (instance_is(instance, follower->process) &&
+		!primary_record_is_damaged(&c->record, instance->address));
 }
 
 /* Record the follower as disconnected. Also record a "cutoff": a position just beyond all writes
@@ -118,37 +121,38 @@ static bool give_up(const struct server_case *c, uint32_t index, const char *fat
 	next.followers[index].state = FOLLOWER_DISCONNECTED;
 	next.cutoff = counting_cutoff(c);
 	return step_record(out, &next, "replica %s %s, and %s", follower->address,
-			   why_leaving(case_copy(c, follower->address), follower), fate);
+			   why_leaving(case_instance(c, follower->address), follower), fate);
 }
 
 static bool drop_follower(struct server_case *c, uint32_t index, struct step *out)
 {
-	struct copy *primary = case_primary(c);
+	struct instance *primary = case_primary(c);
 	const struct follower_entry *follower = &c->record.followers[index];
-	struct copy *copy = case_copy(c, follower->address);
+	struct instance *instance = case_instance(c, follower->address);
 	if (replica_view_has_user(&primary->view, follower->process)) {
-		if (copy) copy->notes.revoked_us = 0;
+		if (instance) instance->memory.revoked_us = 0;
 		memcpy(out->process, follower->process, sizeof(out->process));
-		return step_order(out, STEP_REVOKE, primary);
+		return step_command(out, STEP_REVOKE, primary);
 	}
-	if (copy && copy->notes.revoked_us == 0) copy->notes.revoked_us = primary->view.asked_us;
+	if (instance && instance->memory.revoked_us == 0)
+		instance->memory.revoked_us = primary->view.asked_us;
 	struct primary_record next = c->record;
 	if (!next.alone && follower->state != FOLLOWER_HELD &&
-	    !(copy && lag_any_has_all(c, copy->notes.revoked_us))) {
-		if (copy && expects_follower(c)) {
+	    !(instance && lag_any_has_all(c, instance->memory.revoked_us))) {
+		if (instance && expects_follower(c)) {
 			case_hurry(c, JOINING_POLL_MS);
 			return false;
 		}
-		if (copy && copy->is_listed && may_have_its_data(c, copy, follower) &&
+		if (instance && instance->is_listed && may_have_its_data(c, instance, follower) &&
 		    never_alone(c))
 			return give_up(c, index, "is disconnected", out);
 		next.alone = true;
 	}
 	next.followers[index] = next.followers[--next.follower_count];
 	next.cutoff = counting_cutoff(c);
-	if (copy) copy->notes.progress.proven_us = copy->notes.held_us = 0;
+	if (instance) instance->memory.progress.proven_us = instance->memory.held_us = 0;
 	return step_record(out, &next, "replica %s %s", follower->address,
-			   why_leaving(copy, follower));
+			   why_leaving(instance, follower));
 }
 
 /* If a replica has skipped writes or evicted keys, list it as damaged in the record. Otherwise the
@@ -156,16 +160,17 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
  * damage, although the data is still missing. */
 static bool record_damage(struct server_case *c, struct step *out)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		if (copy == case_primary(c) || !copy->is_listed || !copy->is_answering ||
-		    !fitness_is_damaged(c, copy))
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		if (instance == case_primary(c) || !instance->is_listed ||
+		    !instance->is_answering || !fitness_is_damaged(c, instance))
 			continue;
-		copy->notes.has_lost_history = false;
-		if (primary_record_is_damaged(&c->record, copy->address)) continue;
+		instance->memory.has_lost_history = false;
+		if (primary_record_is_damaged(&c->record, instance->address)) continue;
 		struct primary_record next = c->record;
-		primary_record_add_damaged(&next, copy->address);
-		return step_record(out, &next, "%s has skipped or evicted writes", copy->address);
+		primary_record_add_damaged(&next, instance->address);
+		return step_record(out, &next, "%s has skipped or evicted writes",
+				   instance->address);
 	}
 	return false;
 }
@@ -183,9 +188,9 @@ bool leaving_next(struct server_case *c, struct step *out)
 			if (drop_follower(c, i, out)) return true;
 			continue;
 		}
-		struct copy *copy = case_copy(c, follower->address);
-		copy->notes.revoked_us = 0;
-		if (!copy->is_answering && leaving_is_useless(c, follower) &&
+		struct instance *instance = case_instance(c, follower->address);
+		instance->memory.revoked_us = 0;
+		if (!instance->is_answering && leaving_is_useless(c, follower) &&
 		    give_up(c, i, "keeps its connection", out))
 			return true;
 	}

@@ -29,19 +29,19 @@ bool new_term_raise(struct server_case *c, struct step *out);
 /* True if the instance has been polled since the term was raised, and was found to be cut.
  * Otherwise returns false, and puts the order to cut the instance in *out. An instance that is busy
  * with another order gets no new one. */
-bool new_term_cut(const struct server_case *c, struct copy *copy, struct step *out);
+bool new_term_detach(const struct server_case *c, struct instance *instance, struct step *out);
 /* True once all followers that answer have stopped confirming writes. Otherwise *out may get the
  * next order that is needed for that. */
-bool new_term_cut_followers(const struct server_case *c, struct step *out);
+bool new_term_detach_followers(const struct server_case *c, struct step *out);
 /* Returns a new record in which `copy` is the primary, alone and without followers. */
-struct primary_record new_term_record(const struct server_case *c, const struct copy *copy);
+struct primary_record new_term_record(const struct server_case *c, const struct instance *instance);
 /* Keep `copy` as a follower in the new record, and clear the record's `alone`. Call it only if
  * `copy` has every acknowledged write. */
-void new_term_keep_follower(struct primary_record *record, const struct copy *copy);
+void new_term_keep_follower(struct primary_record *record, const struct instance *instance);
 /* Call it if another instance is about to become a replica of the new primary. For a short time,
  * writes then wait for that replica, instead of being acknowledged by the primary alone. */
 void new_term_expect_replica(struct server_case *c);
 /* True if `a` is a better primary than `b`, given that both have the same data. `b` may be NULL. */
-bool new_term_prefers(const struct copy *a, const struct copy *b);
+bool new_term_prefers(const struct instance *a, const struct instance *b);
 
 #endif

@@ -1,8 +1,8 @@
 #include "agent/promote/progress.h"
 
-bool progress_is_known(const struct server_case *c, const struct copy *copy)
+bool progress_is_known(const struct server_case *c, const struct instance *instance)
 {
-	const struct replica_view *v = &copy->view;
+	const struct replica_view *v = &instance->view;
 	if (v->is_loading || !v->has_label) return false;
 	/* A label also has the pool's name, which is out of date for a moment after the pool is
 	 * renamed. So also accept any label that has the run_id of the primary in the record. */
@@ -11,29 +11,30 @@ bool progress_is_known(const struct server_case *c, const struct copy *copy)
 }
 
 /* True if the instance's offset alone says how many of the recorded primary's writes it has. */
-static bool is_on_stream(const struct server_case *c, const struct copy *copy)
+static bool is_on_stream(const struct server_case *c, const struct instance *instance)
 {
-	const struct replica_view *v = &copy->view;
-	return (case_is_follower(c, copy) || copy_is(copy, c->record.primary.process)) &&
+	const struct replica_view *v = &instance->view;
+	return (case_is_follower(c, instance) ||
+		instance_is(instance, c->record.primary.process)) &&
 	       c->record.history[0] && strcmp(v->role.history, c->record.history) == 0 &&
 	       replica_view_is_at_offset(v);
 }
 
 /* True if the application has deleted or evicted the instance's label. */
-static bool is_wiped(const struct server_case *c, const struct copy *copy)
+static bool is_wiped(const struct server_case *c, const struct instance *instance)
 {
-	return !copy->view.has_label && is_on_stream(c, copy);
+	return !instance->view.has_label && is_on_stream(c, instance);
 }
 
-bool progress_has_data(const struct server_case *c, const struct copy *copy)
+bool progress_has_data(const struct server_case *c, const struct instance *instance)
 {
-	return progress_is_known(c, copy) || is_wiped(c, copy);
+	return progress_is_known(c, instance) || is_wiped(c, instance);
 }
 
-struct data_position progress_position(const struct server_case *c, const struct copy *copy)
+struct data_position progress_position(const struct server_case *c, const struct instance *instance)
 {
-	if (!progress_is_known(c, copy)) return (struct data_position){ 0 };
-	return (struct data_position){ copy->view.label.term, copy->view.progress };
+	if (!progress_is_known(c, instance)) return (struct data_position){ 0 };
+	return (struct data_position){ instance->view.label.term, instance->view.progress };
 }
 
 static bool same_history(const struct replica_view *a, const struct replica_view *b)
@@ -56,13 +57,13 @@ static bool has_offset_of(const struct replica_view *a, const struct replica_vie
 		b->offset_before > b->role.offset);
 }
 
-bool progress_can_resume(const struct server_case *c, const struct copy *copy,
-			 const struct copy *primary)
+bool progress_can_resume(const struct server_case *c, const struct instance *instance,
+			 const struct instance *primary)
 {
 	/* If both have the same replication id, ignore the offsets. A connected replica can seem to
 	 * be ahead of its primary, merely because it was polled later. */
-	return progress_has_data(c, copy) && (same_history(&primary->view, &copy->view) ||
-					      has_offset_of(&primary->view, &copy->view));
+	return progress_has_data(c, instance) && (same_history(&primary->view, &instance->view) ||
+						  has_offset_of(&primary->view, &instance->view));
 }
 
 /* Returns the number of keys without a TTL. A master drops expired keys when it loads its data. So
@@ -75,12 +76,12 @@ static uint64_t lasting_keys(const struct replica_view *v)
 
 static bool all_writes_are_counted(const struct server_case *c)
 {
-	return !c->record.has_uncounted_writes && c->notes.counting.suspect_us == 0 &&
-	       c->notes.counting.uncounted_us == 0;
+	return !c->record.has_uncounted_writes && c->memory.counting.suspect_us == 0 &&
+	       c->memory.counting.uncounted_us == 0;
 }
 
-static bool contains(const struct server_case *c, const struct copy *a, const struct copy *b,
-		     bool trusts_equal_counters)
+static bool contains(const struct server_case *c, const struct instance *a,
+		     const struct instance *b, bool trusts_equal_counters)
 {
 	const struct replica_view *x = &a->view, *y = &b->view;
 	if (x->is_loading || y->is_loading || !x->knows_keys || !y->knows_keys) return false;
@@ -102,18 +103,20 @@ static bool contains(const struct server_case *c, const struct copy *a, const st
 	return trusts_equal_counters && has_counters && lasting_keys(x) >= lasting_keys(y);
 }
 
-bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b)
+bool progress_contains(const struct server_case *c, const struct instance *a,
+		       const struct instance *b)
 {
 	return contains(c, a, b, all_writes_are_counted(c));
 }
 
-bool progress_surely_contains(const struct server_case *c, const struct copy *a,
-			      const struct copy *b)
+bool progress_surely_contains(const struct server_case *c, const struct instance *a,
+			      const struct instance *b)
 {
 	return contains(c, a, b, false);
 }
 
-bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent)
+bool progress_covers(const struct server_case *c, const struct instance *a,
+		     const struct instance *silent)
 {
 	const struct follower_entry *follower =
 	    primary_record_follower(&c->record, silent->address);
@@ -128,7 +131,7 @@ static int compare(uint64_t a, uint64_t b)
 	return a < b ? -1 : a > b;
 }
 
-int progress_rank(const struct server_case *c, const struct copy *a, const struct copy *b)
+int progress_rank(const struct server_case *c, const struct instance *a, const struct instance *b)
 {
 	const struct replica_view *x = &a->view, *y = &b->view;
 	if (is_wiped(c, a) || is_wiped(c, b))
@@ -145,9 +148,9 @@ int progress_rank(const struct server_case *c, const struct copy *a, const struc
 	return order != 0 ? order : compare(lasting_keys(x), lasting_keys(y));
 }
 
-bool progress_is_in_gap(const struct server_case *c, const struct copy *copy)
+bool progress_is_in_gap(const struct server_case *c, const struct instance *instance)
 {
-	const struct data_position at = progress_position(c, copy);
+	const struct data_position at = progress_position(c, instance);
 	for (uint32_t i = 0; i < c->record.gap_count; i++) {
 		const struct data_gap *gap = &c->record.gaps[i];
 		if (at.term < gap->until_term && data_position_compare(at, gap->from) > 0)

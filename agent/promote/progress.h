@@ -33,30 +33,33 @@
 #include "agent/promote/server_case.h"
 
 /* True if the instance has a label of this server, and is not loading. */
-bool progress_is_known(const struct server_case *c, const struct copy *copy);
+bool progress_is_known(const struct server_case *c, const struct instance *instance);
 /* Like progress_is_known(), but also true if the instance's offset can stand in for its label. */
-bool progress_has_data(const struct server_case *c, const struct copy *copy);
+bool progress_has_data(const struct server_case *c, const struct instance *instance);
 /* The instance's term and counter. Zero unless progress_is_known(). */
-struct data_position progress_position(const struct server_case *c, const struct copy *copy);
+struct data_position progress_position(const struct server_case *c,
+				       const struct instance *instance);
 /* True if `a` is known to have every acknowledged write that `b` has. */
-bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b);
+bool progress_contains(const struct server_case *c, const struct instance *a,
+		       const struct instance *b);
 /* As progress_contains(), but equal counters never count as proof. So the result is right even if a
  * client that the coordinator has not noticed yet writes without incrementing the counter. */
-bool progress_surely_contains(const struct server_case *c, const struct copy *a,
-			      const struct copy *b);
+bool progress_surely_contains(const struct server_case *c, const struct instance *a,
+			      const struct instance *b);
 /* True if the instance can replicate from `primary` by a partial resync instead of a full sync,
  * provided that the primary's backlog is long enough. */
-bool progress_can_resume(const struct server_case *c, const struct copy *copy,
-			 const struct copy *primary);
+bool progress_can_resume(const struct server_case *c, const struct instance *instance,
+			 const struct instance *primary);
 /* True if the record proves that `a` has all writes of `silent`, an instance that does not answer.
  * That is so if `silent` was disconnected from the primary, and `a` has data from after that
  * moment. */
-bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent);
+bool progress_covers(const struct server_case *c, const struct instance *a,
+		     const struct instance *silent);
 /* Estimates which instance has more data. The result is positive if `a` seems to have more,
  * negative if `b` does, and 0 if they seem equal. It is not proof. */
-int progress_rank(const struct server_case *c, const struct copy *a, const struct copy *b);
+int progress_rank(const struct server_case *c, const struct instance *a, const struct instance *b);
 /* True if the instance may have writes from a gap. Those writes were acknowledged, but the primary
  * lost them when it restarted. */
-bool progress_is_in_gap(const struct server_case *c, const struct copy *copy);
+bool progress_is_in_gap(const struct server_case *c, const struct instance *instance);
 
 #endif

@@ -144,7 +144,7 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 			   ? ADMISSION_GOOD
 			   : ADMISSION_PENDING;
 	if (c->record.is_unverified || healthy_primary_is_active(c)) return ADMISSION_GOOD;
-	const struct copy *primary = case_primary(c);
+	const struct instance *primary = case_primary(c);
 	if (!primary || !primary->is_answering || !primary->why[0]) return ADMISSION_PENDING;
 	snprintf(why, REPORT_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,
 		 primary->why);
@@ -323,8 +323,8 @@ void promoter_plan(struct promoter *p, const struct server_driver_plan *plan,
 	}
 	if (!e) e = add_entry(p, plan->settings.server);
 	e->is_named = true;
-	server_driver_note_past_term(e->driver,
-				     primaries_node_records(p->primaries_node)->forgotten_term);
+	server_driver_remember_past_term(e->driver,
+					 primaries_node_records(p->primaries_node)->forgotten_term);
 	server_driver_plan(e->driver, plan);
 	if (plan->settings.mode == CASE_IN_FORCE) report_node_expect(p->report, e->name);
 	hear(e, nannies);

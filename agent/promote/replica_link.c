@@ -40,7 +40,7 @@ enum replica_link_state {
 struct replica_link {
 	struct server_conn *conn;
 	const struct leadership *leadership;
-	struct copy *copy;
+	struct instance *instance;
 	struct replica_link_events events;
 	enum replica_link_state state;
 	/* Depending on `state`, this timer retries the handshake, checks the leadership, or clears
@@ -49,13 +49,13 @@ struct replica_link {
 	uint64_t named_us;    /* when the connection got its name, by clock_boot_us() */
 	struct io_timer late; /* the timeout for the replies that are outstanding */
 	uint32_t timeout_ms;
-	char forbidden[COPY_WHY_SIZE];
+	char forbidden[INSTANCE_WHY_SIZE];
 	uint32_t trial_row;
 
 	char *user;
 	/* The commands that the instance refuses: those found in the handshake (`forbidden`), plus
 	 * those found so far by the current round of ACL DRYRUN checks. */
-	char denied[COPY_WHY_SIZE];
+	char denied[INSTANCE_WHY_SIZE];
 	uint32_t rights_row, rights_count;
 	/* when to run ACL DRYRUN next; UINT64_MAX if the instance does not support it */
 	uint64_t rights_due_us;
@@ -67,18 +67,18 @@ struct replica_link {
 	struct replica_view coming;
 	struct scratch users, user_rules;
 	uint64_t user_rules_due_us;
-	char error[COPY_WHY_SIZE]; /* the first error of this handshake or probe */
+	char error[INSTANCE_WHY_SIZE]; /* the first error of this handshake or probe */
 
-	enum step_kind order; /* the order in flight, or STEP_NONE */
-	char order_error[COPY_WHY_SIZE];
+	enum step_kind batch_kind; /* the order in flight, or STEP_NONE */
+	char batch_error[INSTANCE_WHY_SIZE];
 };
 
-static void note_error(char why[COPY_WHY_SIZE], struct slice reply)
+static void record_error(char why[INSTANCE_WHY_SIZE], struct slice reply)
 {
 	if (why[0] || !resp_is_error(reply)) return;
 	reply = slice_trim_newline(reply);
-	snprintf(why, COPY_WHY_SIZE, "%.*s",
-		 (int)(reply.n < COPY_WHY_SIZE ? reply.n : COPY_WHY_SIZE) - 1, reply.p + 1);
+	snprintf(why, INSTANCE_WHY_SIZE, "%.*s",
+		 (int)(reply.n < INSTANCE_WHY_SIZE ? reply.n : INSTANCE_WHY_SIZE) - 1, reply.p + 1);
 	text_make_printable(why);
 }
 
@@ -93,31 +93,31 @@ static void send_batch(struct replica_link *l, const struct batch *b, server_ans
 
 static void fail(struct replica_link *l, const char *why)
 {
-	struct copy *copy = l->copy;
-	snprintf(copy->why, sizeof(copy->why), "%s", why);
-	if (copy->failing_us == 0) {
-		copy->failing_us = clock_now_us();
-		copy->failing_since_ms = clock_wall_us() / 1000;
+	struct instance *instance = l->instance;
+	snprintf(instance->why, sizeof(instance->why), "%s", why);
+	if (instance->failing_us == 0) {
+		instance->failing_us = clock_now_us();
+		instance->failing_since_ms = clock_wall_us() / 1000;
 	}
-	copy->is_tried = true;
-	copy->is_answering = copy->is_in_handshake = false;
-	l->events.on_news(l->events.ctx, copy, STEP_NONE);
+	instance->is_tried = true;
+	instance->is_answering = instance->is_in_handshake = false;
+	l->events.on_news(l->events.ctx, instance, STEP_NONE);
 }
 
 static void on_late(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct replica_link *l = owner;
-	char why[COPY_WHY_SIZE];
+	char why[INSTANCE_WHY_SIZE];
 	if (server_conn_up(l->conn) && server_conn_asked(l->conn) == 0) return;
-	l->copy->is_stalled = server_conn_host_answers(l->conn);
-	if (l->copy->is_stalled) io_timer_set(&l->late, STALLED_POLL_US);
+	l->instance->is_stalled = server_conn_host_answers(l->conn);
+	if (l->instance->is_stalled) io_timer_set(&l->late, STALLED_POLL_US);
 	snprintf(why, sizeof(why), "no answer within %u ms", l->timeout_ms);
 	fail(l, why);
 }
 
 /* Restart the timeout for the commands that are still in flight. */
-static void note_answer(struct replica_link *l)
+static void record_answer(struct replica_link *l)
 {
 	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
 	if (server_conn_asked(l->conn) == 0) io_timer_stop(&l->late);
@@ -152,28 +152,28 @@ static const struct {
 
 enum { PROBE_ROWS = sizeof(probe_rows) / sizeof(*probe_rows) };
 
-static enum step_kind end_order(struct replica_link *l)
+static enum step_kind end_batch(struct replica_link *l)
 {
-	const enum step_kind kind = l->order;
-	struct copy *copy = l->copy;
-	l->order = STEP_NONE;
-	if (l->order_error[0] && strcmp(copy->why, l->order_error) != 0)
-		log_warn("%s refuses a command from the coordinator: %s", copy->address,
-			 l->order_error);
-	memcpy(copy->why, l->order_error, sizeof(copy->why));
-	copy->is_busy = l->order_error[0] != '\0';
-	if (!copy->is_busy) return kind;
+	const enum step_kind kind = l->batch_kind;
+	struct instance *instance = l->instance;
+	l->batch_kind = STEP_NONE;
+	if (l->batch_error[0] && strcmp(instance->why, l->batch_error) != 0)
+		log_warn("%s refuses a command from the coordinator: %s", instance->address,
+			 l->batch_error);
+	memcpy(instance->why, l->batch_error, sizeof(instance->why));
+	instance->is_busy = l->batch_error[0] != '\0';
+	if (!instance->is_busy) return kind;
 	io_timer_set(&l->timer, AFTER_ERROR_US);
 	return STEP_NONE;
 }
 
 static void end_probe(struct replica_link *l)
 {
-	struct copy *copy = l->copy;
+	struct instance *instance = l->instance;
 	struct replica_view *v = &l->coming;
 	v->asked_us = l->asked_us[0];
 	l->asked_us[0] = l->asked_us[1];
-	note_answer(l);
+	record_answer(l);
 	l->probe_count--;
 	l->probe_row = 0;
 	/* If GET could not read the keys, the instance was still loading. Treat the instance as
@@ -181,19 +181,19 @@ static void end_probe(struct replica_link *l)
 	if (!v->knows_keys && v->role.is_master) v->is_loading = true;
 	if (!l->error[0] && !v->role.process[0])
 		snprintf(l->error, sizeof(l->error), "INFO has no run_id");
-	if (!copy->is_answering) copy->why[0] = '\0';
-	copy->is_stalled = false;
+	if (!instance->is_answering) instance->why[0] = '\0';
+	instance->is_stalled = false;
 	const enum step_kind done =
-	    l->order != STEP_NONE && l->probe_count == 0 ? end_order(l) : STEP_NONE;
+	    l->batch_kind != STEP_NONE && l->probe_count == 0 ? end_batch(l) : STEP_NONE;
 	if (l->error[0]) {
 		fail(l, l->error);
 		return;
 	}
-	copy->view = *v;
-	copy->is_tried = copy->is_answering = copy->was_heard = true;
-	copy->is_in_handshake = false;
-	copy->failing_us = copy->failing_since_ms = 0;
-	l->events.on_news(l->events.ctx, copy, done);
+	instance->view = *v;
+	instance->is_tried = instance->is_answering = instance->was_heard = true;
+	instance->is_in_handshake = false;
+	instance->failing_us = instance->failing_since_ms = 0;
+	l->events.on_news(l->events.ctx, instance, done);
 }
 
 static void on_probe_reply(void *ctx, const struct server_answer *a)
@@ -206,7 +206,7 @@ static void on_probe_reply(void *ctx, const struct server_answer *a)
 		l->error[0] = '\0';
 	}
 	if (!probe_rows[row].may_fail || redis_refuses_command(a->bytes))
-		note_error(l->error, a->bytes);
+		record_error(l->error, a->bytes);
 	probe_rows[row].read(&l->coming, a->bytes);
 	if (probe_rows[row].read == replica_view_read_users) {
 		scratch_clear(&l->users);
@@ -223,7 +223,7 @@ static void on_rights_reply(void *ctx, const struct server_answer *a)
 	if (!rights_read(l->rights_row++, a->bytes, l->denied) && !redis_must_ask_again(a->bytes))
 		l->rights_due_us = UINT64_MAX;
 	if (l->rights_row == l->rights_count)
-		memcpy(l->copy->forbidden, l->denied, sizeof(l->denied));
+		memcpy(l->instance->forbidden, l->denied, sizeof(l->denied));
 }
 
 static void ask_rights(struct replica_link *l)
@@ -248,7 +248,7 @@ static void on_user_rules(void *ctx, const struct server_answer *a)
 
 static void ask_user_rules(struct replica_link *l)
 {
-	if (l->order == STEP_NONE && clock_now_us() < l->user_rules_due_us) return;
+	if (l->batch_kind == STEP_NONE && clock_now_us() < l->user_rules_due_us) return;
 	l->user_rules_due_us = clock_now_us() + USER_RULES_EVERY_US;
 	server_conn_command(l->conn, on_user_rules, l, "ACL", "LIST");
 }
@@ -272,19 +272,19 @@ void replica_link_ask(struct replica_link *link)
 	if (link->state == LINK_READY && link->probe_count == 0) probe(link);
 }
 
-static void on_order_reply(void *ctx, const struct server_answer *a)
+static void on_batch_reply(void *ctx, const struct server_answer *a)
 {
 	struct replica_link *l = ctx;
-	if (!a->why) note_error(l->order_error, a->bytes);
+	if (!a->why) record_error(l->batch_error, a->bytes);
 }
 
-void replica_link_order(struct replica_link *link, enum step_kind kind,
-			const struct batch *commands)
+void replica_link_send_batch(struct replica_link *link, enum step_kind kind,
+			     const struct batch *commands)
 {
-	link->order = kind;
-	link->order_error[0] = '\0';
-	link->copy->is_busy = true;
-	send_batch(link, commands, on_order_reply);
+	link->batch_kind = kind;
+	link->batch_error[0] = '\0';
+	link->instance->is_busy = true;
+	send_batch(link, commands, on_batch_reply);
 	probe(link);
 }
 
@@ -303,7 +303,7 @@ struct slice replica_link_user_rules(const struct replica_link *link)
 static void fail_handshake(struct replica_link *l)
 {
 	l->state = LINK_REFUSED;
-	l->copy->is_stalled = false;
+	l->instance->is_stalled = false;
 	io_timer_set(&l->timer, AFTER_ERROR_US);
 	fail(l, l->error);
 }
@@ -312,13 +312,13 @@ static void on_killed(void *ctx, const struct server_answer *a)
 {
 	struct replica_link *l = ctx;
 	if (a->why) return;
-	note_error(l->error, a->bytes);
+	record_error(l->error, a->bytes);
 	if (server_conn_asked(l->conn) > 0) return;
 	if (l->error[0]) {
 		fail_handshake(l);
 		return;
 	}
-	note_answer(l);
+	record_answer(l);
 	l->state = LINK_READY;
 	probe(l);
 }
@@ -376,7 +376,7 @@ static const struct {
 
 enum { TRIAL_ROWS = sizeof(trial_rows) / sizeof(*trial_rows) };
 
-static void note_forbidden(struct replica_link *l, const char *name, struct slice reply)
+static void record_forbidden(struct replica_link *l, const char *name, struct slice reply)
 {
 	const size_t n = strlen(l->forbidden);
 	if (redis_refuses_command(reply))
@@ -386,24 +386,24 @@ static void note_forbidden(struct replica_link *l, const char *name, struct slic
 static void on_trial_reply(void *ctx, const struct server_answer *a)
 {
 	struct replica_link *l = ctx;
-	if (!a->why) note_forbidden(l, trial_rows[l->trial_row++].name, a->bytes);
+	if (!a->why) record_forbidden(l, trial_rows[l->trial_row++].name, a->bytes);
 }
 
 static void on_named(void *ctx, const struct server_answer *a)
 {
 	struct replica_link *l = ctx;
 	if (a->why) return;
-	note_answer(l);
-	note_forbidden(l, "CLIENT SETNAME", a->bytes);
-	memcpy(l->copy->forbidden, l->forbidden, sizeof(l->forbidden));
-	note_error(l->error, a->bytes);
+	record_answer(l);
+	record_forbidden(l, "CLIENT SETNAME", a->bytes);
+	memcpy(l->instance->forbidden, l->forbidden, sizeof(l->forbidden));
+	record_error(l->error, a->bytes);
 	if (l->error[0]) {
 		fail_handshake(l);
 		return;
 	}
 	l->state = LINK_CONFIRMING;
 	l->named_us = clock_boot_us();
-	l->copy->is_in_handshake = true;
+	l->instance->is_in_handshake = true;
 	confirm(l);
 }
 
@@ -412,9 +412,9 @@ static void on_up(void *ctx)
 	struct replica_link *l = ctx;
 	struct batch b = { 0 };
 	char name[sizeof(LINK_NAME_PREFIX) + COORDINATOR_TOKEN_SIZE];
-	note_answer(l);
+	record_answer(l);
 	l->state = LINK_NAMING;
-	l->copy->is_refusing = false;
+	l->instance->is_refusing = false;
 	l->trial_row = 0;
 	l->rights_due_us = l->user_rules_due_us = 0;
 	scratch_clear(&l->user_rules);
@@ -436,10 +436,10 @@ static void on_down(void *ctx, const char *why)
 	struct replica_link *l = ctx;
 	l->state = LINK_DOWN;
 	l->probe_count = l->probe_row = 0;
-	l->order = STEP_NONE;
-	l->copy->is_busy = l->copy->is_stalled = false;
-	l->copy->is_refusing = server_conn_errno(l->conn) == ECONNREFUSED;
-	l->copy->forbidden[0] = '\0';
+	l->batch_kind = STEP_NONE;
+	l->instance->is_busy = l->instance->is_stalled = false;
+	l->instance->is_refusing = server_conn_errno(l->conn) == ECONNREFUSED;
+	l->instance->forbidden[0] = '\0';
 	io_timer_stop(&l->timer);
 	io_timer_stop(&l->late);
 	fail(l, why);
@@ -454,15 +454,16 @@ static void on_timer(int fd, short what, void *owner)
 	} else if (l->state == LINK_CONFIRMING) {
 		confirm(l);
 	} else if (l->state == LINK_READY) {
-		l->copy->is_busy = false;
-		l->events.on_news(l->events.ctx, l->copy, STEP_NONE);
+		l->instance->is_busy = false;
+		l->events.on_news(l->events.ctx, l->instance, STEP_NONE);
 	}
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
 
 struct replica_link *replica_link_new(struct io_loop *loop, const struct server_peer *peer,
-				      const struct leadership *leadership, struct copy *copy,
+				      const struct leadership *leadership,
+				      struct instance *instance,
 				      const struct replica_link_events *events)
 {
 	static const struct server_conn_events conn_events = { on_up, on_down };
@@ -477,9 +478,10 @@ struct replica_link *replica_link_new(struct io_loop *loop, const struct server_
 	l->timeout_ms = peer->timeout_ms;
 	l->user = xstrdup(peer->login.user ? peer->login.user : "default");
 	l->leadership = leadership;
-	l->copy = copy;
+	l->instance = instance;
 	l->events = *events;
-	copy->is_tried = copy->is_answering = copy->is_in_handshake = copy->is_busy = false;
+	instance->is_tried = instance->is_answering = instance->is_in_handshake =
+	    instance->is_busy = false;
 	io_timer_init(&l->timer, loop, on_timer, l);
 	io_timer_init(&l->late, loop, on_late, l);
 	io_timer_set(&l->late, l->timeout_ms * 1000ULL);

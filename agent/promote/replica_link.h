@@ -25,7 +25,7 @@
 #ifndef TWINRING_AGENT_PROMOTE_REPLICA_LINK_H
 #define TWINRING_AGENT_PROMOTE_REPLICA_LINK_H
 
-#include "agent/promote/orders.h"
+#include "agent/promote/step_commands.h"
 #include "common/client/server_conn.h"
 
 struct leadership {
@@ -40,21 +40,22 @@ struct leadership {
 struct replica_link_events {
 	/* Called when the facts in `copy` have changed. `done` is the order that has just
 	 * succeeded, or STEP_NONE. The view already shows the effect of that order. */
-	void (*on_news)(void *ctx, struct copy *copy, enum step_kind done);
+	void (*on_news)(void *ctx, struct instance *instance, enum step_kind done);
 	void *ctx;
 };
 
 struct replica_link;
 
 struct replica_link *replica_link_new(struct io_loop *loop, const struct server_peer *peer,
-				      const struct leadership *leadership, struct copy *copy,
+				      const struct leadership *leadership,
+				      struct instance *instance,
 				      const struct replica_link_events *events);
 /* Poll the instance, unless a poll is in flight. */
 void replica_link_ask(struct replica_link *link);
 /* Send an order. The instance must be answering, and its `is_busy` must be false. The link sets
  * `is_busy`, and keeps it set until the instance has been polled after the order. */
-void replica_link_order(struct replica_link *link, enum step_kind kind,
-			const struct batch *commands);
+void replica_link_send_batch(struct replica_link *link, enum step_kind kind,
+			     const struct batch *commands);
 /* The last reply to ACL USERS; valid until the loop runs again. */
 struct slice replica_link_users(const struct replica_link *link);
 /* The last reply to ACL LIST; valid until the loop runs again. ACL LIST is sent again after each

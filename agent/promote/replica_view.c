@@ -268,7 +268,7 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply)
 	}
 }
 
-bool replica_view_is_cut(const struct replica_view *v)
+bool replica_view_is_detached(const struct replica_view *v)
 {
 	return v->role.is_replica && v->master_port == 0 && !v->role.is_linked;
 }

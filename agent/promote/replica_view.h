@@ -138,7 +138,7 @@ void replica_view_read_replicas(struct replica_view *v, struct slice reply);
 
 /* True if the instance is cut: as a replica of port 0, it gets no writes from clients or from a
  * primary. */
-bool replica_view_is_cut(const struct replica_view *v);
+bool replica_view_is_detached(const struct replica_view *v);
 /* True if the data is at the instance's replication id and offset. After a failed full sync, an
  * instance is empty, but can still report both. */
 bool replica_view_is_at_offset(const struct replica_view *v);

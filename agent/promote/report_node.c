@@ -61,9 +61,9 @@ static void on_timer(int fd, short what, void *owner)
 static json_t *without_lags(const json_t *report)
 {
 	json_t *rest = json_deep_copy(report);
-	const json_t *copies = json_object_get(rest, "copies");
-	for (size_t i = 0; i < json_array_size(copies); i++)
-		json_object_del(json_array_get(copies, i), "lag_bytes");
+	const json_t *instances = json_object_get(rest, "copies");
+	for (size_t i = 0; i < json_array_size(instances); i++)
+		json_object_del(json_array_get(instances, i), "lag_bytes");
 	return rest;
 }
 

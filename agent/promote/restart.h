@@ -36,13 +36,13 @@
 bool restart_has_happened(const struct server_case *c);
 /* Returns an instance that may have more writes than `leader`, or NULL if there is none. `leader`
  * must have answered its last poll. */
-const struct copy *restart_obstacle(const struct server_case *c, const struct copy *leader);
+const struct instance *restart_obstacle(const struct server_case *c, const struct instance *leader);
 /* Returns the instance that may become the primary without an operator's decision, or NULL. */
-const struct copy *restart_leader(const struct server_case *c);
+const struct instance *restart_leader(const struct server_case *c);
 /* Put in *out the next step that makes `leader` the primary. Returns false if the rules must wait.
  * Pass true as `is_whole` if the leader is the restarted primary itself, and is known to have every
  * acknowledged write. */
-bool restart_go_on(struct server_case *c, const struct copy *leader, bool is_whole,
+bool restart_go_on(struct server_case *c, const struct instance *leader, bool is_whole,
 		   struct step *out);
 
 #endif

@@ -26,13 +26,13 @@ void rights_ask(const char *user, struct batch *out)
 
 static bool is_listed(const char *list, const char *name)
 {
-	char all[COPY_WHY_SIZE + 3], one[COPY_WHY_SIZE];
+	char all[INSTANCE_WHY_SIZE + 3], one[INSTANCE_WHY_SIZE];
 	snprintf(all, sizeof(all), ", %s,", list);
 	snprintf(one, sizeof(one), ", %s,", name);
 	return strstr(all, one) != NULL;
 }
 
-bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE])
+bool rights_read(uint32_t row, struct slice reply, char denied[INSTANCE_WHY_SIZE])
 {
 	/* The reply "-ERR Command 'NAME' not found" means that ACL DRYRUN works, but the tested
 	 * command does not exist. The setting rename-command may have hidden that command. */
@@ -40,7 +40,7 @@ bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE])
 	if (resp_is_error(reply) && !is_unknown_command) return false;
 	const size_t n = strlen(denied);
 	if (!slice_begins(reply, SLICE("+OK")) && !is_listed(denied, needed[row].name))
-		snprintf(denied + n, COPY_WHY_SIZE - n, "%s%s", n > 0 ? ", " : "",
+		snprintf(denied + n, INSTANCE_WHY_SIZE - n, "%s%s", n > 0 ? ", " : "",
 			 needed[row].name);
 	return true;
 }

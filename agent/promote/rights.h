@@ -10,13 +10,13 @@
 #ifndef TWINRING_AGENT_PROMOTE_RIGHTS_H
 #define TWINRING_AGENT_PROMOTE_RIGHTS_H
 
-#include "agent/promote/orders.h"
+#include "agent/promote/step_commands.h"
 
 /* Append one ACL DRYRUN for each needed command. */
 void rights_ask(const char *user, struct batch *out);
 /* Reads the reply to ACL DRYRUN number `row`. If the Redis forbids or does not know that command,
  * adds the command's name to the list `denied`. Returns false if ACL DRYRUN itself has failed, so
  * that nothing is known. */
-bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE]);
+bool rights_read(uint32_t row, struct slice reply, char denied[INSTANCE_WHY_SIZE]);
 
 #endif

@@ -37,7 +37,7 @@ bool rules_next(struct server_case *c, struct step *out);
 /* Call it when the instance `copy` has carried out an order of this kind without an error. Some
  * orders to the primary concern one follower; pass that follower as `follower`. For other orders,
  * pass NULL. Set c->now_us first. */
-void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
-		     struct copy *follower);
+void rules_on_done(struct server_case *c, enum step_kind kind, struct instance *instance,
+		   struct instance *follower);
 
 #endif

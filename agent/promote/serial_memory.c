@@ -61,7 +61,7 @@ static json_t *load(const char *file)
 }
 
 /* Read the pool's serial and terms. Returns true if the serial is higher than any before. */
-static bool note_pool(struct serial_memory *m, const char *cluster, const char *pool)
+static bool remember_pool(struct serial_memory *m, const char *cluster, const char *pool)
 {
 	char path[STORE_PATH_MAX];
 	struct primaries p;
@@ -98,8 +98,8 @@ static void on_change(void *ctx)
 				  : NULL;
 		const char *cluster = json_string_value(json_object_get(doc, "lineage"));
 		for (size_t i = 0; i < json_array_size(m->watched); i++)
-			is_higher |=
-			    note_pool(m, cluster, json_string_value(json_array_get(m->watched, i)));
+			is_higher |= remember_pool(
+			    m, cluster, json_string_value(json_array_get(m->watched, i)));
 		json_decref(doc);
 	}
 	mirror_sweep(m->mirror);

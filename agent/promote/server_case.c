@@ -7,34 +7,36 @@
 
 enum { STALE_MIN_MS = 1000, STALE_MIN_PROBES = 3 };
 
-struct copy *case_copy(const struct server_case *c, const char *address)
+struct instance *case_instance(const struct server_case *c, const char *address)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (strcmp(c->copies[i]->address, address) == 0) return c->copies[i];
+	for (uint32_t i = 0; i < c->instance_count; i++)
+		if (strcmp(c->instances[i]->address, address) == 0) return c->instances[i];
 	return NULL;
 }
 
-struct copy *case_primary(const struct server_case *c)
+struct instance *case_primary(const struct server_case *c)
 {
-	return c->has_record ? case_copy(c, c->record.primary.address) : NULL;
+	return c->has_record ? case_instance(c, c->record.primary.address) : NULL;
 }
 
-bool copy_is(const struct copy *copy, const char *process)
+bool instance_is(const struct instance *instance, const char *process)
 {
-	return copy && copy->is_answering && strcmp(copy->view.role.process, process) == 0;
+	return instance && instance->is_answering &&
+	       strcmp(instance->view.role.process, process) == 0;
 }
 
-bool case_is_follower(const struct server_case *c, const struct copy *copy)
+bool case_is_follower(const struct server_case *c, const struct instance *instance)
 {
-	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
-	return follower && copy_is(copy, follower->process);
+	const struct follower_entry *follower =
+	    primary_record_follower(&c->record, instance->address);
+	return follower && instance_is(instance, follower->process);
 }
 
-bool case_follows_as(const struct server_case *c, const struct copy *copy,
+bool case_follows_as(const struct server_case *c, const struct instance *instance,
 		     enum follower_state state)
 {
-	return case_is_follower(c, copy) &&
-	       primary_record_follower(&c->record, copy->address)->state == state;
+	return case_is_follower(c, instance) &&
+	       primary_record_follower(&c->record, instance->address)->state == state;
 }
 
 bool case_has_follower_process(const struct server_case *c, const char *process)
@@ -46,47 +48,47 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 
 /* How long to wait for a primary that may just be running a slow command, or 0. A promotion would
  * lose that command. If an operator has asked for a promotion, the primary gets no extra time. */
-static uint64_t slow_command_ms(const struct server_case *c, const struct copy *copy)
+static uint64_t slow_command_ms(const struct server_case *c, const struct instance *instance)
 {
-	if (!c->settings.waits_for_busy || c->has_wish || copy != case_primary(c)) return 0;
-	if (copy_refusal(copy) == FAULT_BUSY) return SCRIPT_PRIMARY_MS;
-	return copy->is_stalled ? BUSY_PRIMARY_MS : 0;
+	if (!c->settings.waits_for_busy || c->has_wish || instance != case_primary(c)) return 0;
+	if (instance_refusal(instance) == FAULT_BUSY) return SCRIPT_PRIMARY_MS;
+	return instance->is_stalled ? BUSY_PRIMARY_MS : 0;
 }
 
 /* True if something besides this coordinator's probes shows that `copy` has failed. For the
  * primary, the evidence is the nannies' vote against it. For a replica, the evidence is that the
  * primary gets acknowledgements from no replica at all. */
-static bool others_miss(const struct server_case *c, const struct copy *copy)
+static bool others_miss(const struct server_case *c, const struct instance *instance)
 {
-	const struct copy *primary = case_primary(c);
-	if (copy == primary) return c->nannies == NANNIES_FIND_BAD;
-	return copy_is(primary, c->record.primary.process) && primary->view.acking_count == 0;
+	const struct instance *primary = case_primary(c);
+	if (instance == primary) return c->nannies == NANNIES_FIND_BAD;
+	return instance_is(primary, c->record.primary.process) && primary->view.acking_count == 0;
 }
 
-bool case_has_failed(const struct server_case *c, const struct copy *copy)
+bool case_has_failed(const struct server_case *c, const struct instance *instance)
 {
 	const struct case_settings *s = &c->settings;
-	if (c->has_record && copy->is_refusing) return true;
+	if (c->has_record && instance->is_refusing) return true;
 	/* If the connection is closed, a probe fails at once, even though the instance may be
 	 * healthy. So wait for at least one timeout, which gives the coordinator time to
 	 * reconnect. */
 	uint64_t ms = (uint64_t)(s->fall - 1) * s->interval_ms;
 	if (ms < s->timeout_ms) ms = s->timeout_ms;
 	/* A new coordinator need not wait for its own probes if others already see the failure. */
-	if (!copy->was_heard && others_miss(c, copy)) ms = 0;
-	if (ms < slow_command_ms(c, copy)) ms = slow_command_ms(c, copy);
-	return copy->failing_us != 0 && !copy->is_in_handshake &&
-	       c->now_us >= copy->failing_us + ms * 1000;
+	if (!instance->was_heard && others_miss(c, instance)) ms = 0;
+	if (ms < slow_command_ms(c, instance)) ms = slow_command_ms(c, instance);
+	return instance->failing_us != 0 && !instance->is_in_handshake &&
+	       c->now_us >= instance->failing_us + ms * 1000;
 }
 
-enum fault copy_refusal(const struct copy *copy)
+enum fault instance_refusal(const struct instance *instance)
 {
-	return copy->is_answering ? FAULT_NONE : fault_quoted_in(copy->why);
+	return instance->is_answering ? FAULT_NONE : fault_quoted_in(instance->why);
 }
 
-const char *copy_silence(const struct copy *copy)
+const char *instance_silence(const struct instance *instance)
 {
-	const enum fault refusal = copy_refusal(copy);
+	const enum fault refusal = instance_refusal(instance);
 	return fault_description(refusal != FAULT_NONE ? refusal : FAULT_UNREACHABLE);
 }
 
@@ -111,10 +113,10 @@ bool case_owns_label(const struct server_case *c, const struct label *label)
 	return !c->has_record && label->ring[0] && strcmp(label->ring, s->ring) == 0;
 }
 
-bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy)
+bool case_is_labelled_primary(const struct server_case *c, const struct instance *instance)
 {
-	const struct replica_view *v = &copy->view;
-	return copy->is_answering && v->role.is_master && v->label.term > 0 &&
+	const struct replica_view *v = &instance->view;
+	return instance->is_answering && v->role.is_master && v->label.term > 0 &&
 	       case_owns_label(c, &v->label) && strcmp(v->label.process, v->role.process) == 0;
 }
 
@@ -125,31 +127,31 @@ bool case_evicts_own_keys(const struct server_case *c, const struct replica_view
 
 bool case_all_answer(const struct server_case *c)
 {
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		if (c->copies[i]->is_listed && !c->copies[i]->is_answering) return false;
+	for (uint32_t i = 0; i < c->instance_count; i++)
+		if (c->instances[i]->is_listed && !c->instances[i]->is_answering) return false;
 	return true;
 }
 
 uint64_t case_highest_term(const struct server_case *c)
 {
 	uint64_t term = 0;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		const struct copy *copy = c->copies[i];
-		const struct label *label = &copy->view.label;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		const struct label *label = &instance->view.label;
 		/* Ignore an instance that is only in a pending spec: a higher term in its label
 		 * must not cause the primary to be replaced. */
-		if (c->has_record && !copy->is_listed && copy != case_primary(c)) continue;
-		if (copy->is_answering && case_owns_label(c, label) && label->term > term)
+		if (c->has_record && !instance->is_listed && instance != case_primary(c)) continue;
+		if (instance->is_answering && case_owns_label(c, label) && label->term > term)
 			term = label->term;
 	}
 	return term;
 }
 
-struct instance_process copy_process_of(const struct copy *copy)
+struct instance_process instance_process_of(const struct instance *instance)
 {
 	struct instance_process p = { 0 };
-	snprintf(p.address, sizeof(p.address), "%s", copy->address);
-	snprintf(p.process, sizeof(p.process), "%.40s", copy->view.role.process);
+	snprintf(p.address, sizeof(p.address), "%s", instance->address);
+	snprintf(p.process, sizeof(p.process), "%.40s", instance->view.role.process);
 	return p;
 }
 
@@ -158,10 +160,10 @@ void case_hurry(struct server_case *c, uint32_t ms)
 	if (c->hurry_ms == 0 || ms < c->hurry_ms) c->hurry_ms = ms;
 }
 
-bool step_order(struct step *out, enum step_kind kind, struct copy *copy)
+bool step_command(struct step *out, enum step_kind kind, struct instance *instance)
 {
 	out->kind = kind;
-	out->copy = copy;
+	out->instance = instance;
 	return true;
 }
 

@@ -45,14 +45,14 @@
 
 enum {
 	/* Room for the instances of the ring in force, of a pending spec, and of the record. */
-	CASE_COPIES_MAX = 3 * (PRIMARIES_FOLLOWERS_MAX + 1),
+	CASE_INSTANCES_MAX = 3 * (PRIMARIES_FOLLOWERS_MAX + 1),
 	RACK_NOT_PREFERRED = 1000,
-	COPY_WHY_SIZE = 200,
+	INSTANCE_WHY_SIZE = 200,
 };
 
 /* What the rules remember about an instance. These notes are cleared when the run_id of the
  * instance or of the primary changes. */
-struct copy_notes {
+struct instance_memory {
 	char process[INSTANCE_PROCESS_SIZE];
 	struct replica_progress progress;
 	/* A follower logs in to the primary with an ACL user of its own. `granted_us` is when that
@@ -74,8 +74,8 @@ struct copy_notes {
 	 * and does not tell the follower (step 2 in joining.h). */
 	uint64_t sealed_us;
 	/* True while the instance replicates from the primary, or is cut. If such an instance is
-	 * removed from the spec, STEP_DETACH must turn it into a standalone master. */
-	bool is_owed_detach;
+	 * removed from the spec, STEP_STANDALONE must turn it into a standalone master. */
+	bool must_become_standalone;
 	bool is_unpaused; /* The instance's last order was STEP_UNPAUSE. */
 	/* The instance was missing data, because it had skipped writes or evicted keys. It has
 	 * since been told to do a full sync. */
@@ -99,7 +99,7 @@ struct copy_notes {
 	uint64_t rest_until_us;
 };
 
-struct copy {
+struct instance {
 	/* Settings, from the rings and the spec. */
 	char address[INSTANCE_ADDRESS_SIZE], host[INSTANCE_ADDRESS_SIZE], rack[INSTANCE_RACK_SIZE];
 	uint16_t port;
@@ -119,14 +119,14 @@ struct copy {
 	bool is_in_handshake; /* it is connected, but the handshake of replica_link.h is not done */
 	/* An order is in flight or has just failed, so `view` may be out of date. */
 	bool is_busy;
-	bool is_refusing;	   /* nothing listens on its port */
-	bool is_stalled;	   /* it is silent, but its host still acknowledges TCP packets */
-	uint64_t failing_us;	   /* since when it has not answered; 0 while it answers */
-	uint64_t failing_since_ms; /* the same moment as Unix time, for reports */
-	char why[COPY_WHY_SIZE];   /* why it does not answer, or why its last order failed */
-	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
+	bool is_refusing;	     /* nothing listens on its port */
+	bool is_stalled;	     /* it is silent, but its host still acknowledges TCP packets */
+	uint64_t failing_us;	     /* since when it has not answered; 0 while it answers */
+	uint64_t failing_since_ms;   /* the same moment as Unix time, for reports */
+	char why[INSTANCE_WHY_SIZE]; /* why it does not answer, or why its last order failed */
+	char forbidden[INSTANCE_WHY_SIZE]; /* the commands that it refuses */
 
-	struct copy_notes notes;
+	struct instance_memory memory;
 };
 
 enum case_mode {
@@ -180,15 +180,15 @@ struct planned_switchover {
 	bool is_drained;
 	/* The target has all writes that the primary ran, even the unacknowledged ones. */
 	bool is_exact;
-	bool is_cut_in_time; /* the primary was cut before its CLIENT PAUSE could time out */
+	bool is_detached_in_time; /* the primary was cut before its CLIENT PAUSE could time out */
 	/* since when an operator's request has waited for the target to be in sync */
 	uint64_t wanted_us;
 	uint64_t failed_us;
-	char why[COPY_WHY_SIZE]; /* why the switchover is being aborted */
+	char why[INSTANCE_WHY_SIZE]; /* why the switchover is being aborted */
 };
 
 /* The working state of counting.h. To "count" is to increment the progress counter. */
-struct counting_notes {
+struct counting_memory {
 	uint64_t asked_us;
 	uint64_t change_count, progress;
 	uint64_t label_epoch;
@@ -204,7 +204,7 @@ struct counting_notes {
 
 /* What the rules remember about the primary. These notes are cleared when the record names another
  * primary. */
-struct case_notes {
+struct case_memory {
 	char process[INSTANCE_PROCESS_SIZE]; /* the primary's run_id */
 	char history[INSTANCE_PROCESS_SIZE]; /* its replication id, when it was last seen */
 	/* when this coordinator first saw this primary in the record */
@@ -227,7 +227,7 @@ struct case_notes {
 	uint64_t raised_term;
 	uint64_t raised_us;
 	uint64_t full_sync_count, info_calls; /* from the primary's last view */
-	struct counting_notes counting;
+	struct counting_memory counting;
 	struct planned_switchover switchover;
 };
 
@@ -236,8 +236,8 @@ enum nannies_view { NANNIES_UNDECIDED, NANNIES_FIND_GOOD, NANNIES_FIND_BAD };
 
 struct server_case {
 	struct case_settings settings;
-	struct copy *copies[CASE_COPIES_MAX];
-	uint32_t copy_count;
+	struct instance *instances[CASE_INSTANCES_MAX];
+	uint32_t instance_count;
 	bool has_record;
 	struct primary_record record;
 	/* The highest term that proxies may have seen. This includes the terms of records that have
@@ -248,7 +248,7 @@ struct server_case {
 	enum nannies_view nannies;
 	uint64_t now_us;
 
-	struct case_notes notes;
+	struct case_memory memory;
 	/* After a promotion, writes wait until this time for a replica to follow the new
 	 * primary. */
 	uint64_t expect_until_us;
@@ -275,7 +275,7 @@ enum step_kind {
 	STEP_FORGET, /* delete the record */
 	STEP_ANSWER, /* answer the operator's request: refused if `why` is set, else done */
 	/* Orders to an instance. */
-	STEP_CUT,     /* become a replica of port 0 */
+	STEP_DETACH,  /* become a replica of port 0 */
 	STEP_LEAD,    /* become a master */
 	STEP_GUARD,   /* allow SYNC and PSYNC only to followers; disconnect other replicas */
 	STEP_MARK,    /* increment the progress counter; set the number of copies and the label */
@@ -292,8 +292,8 @@ enum step_kind {
 	/* for a former primary that was removed from the spec: write the current primary's run_id
 	 * into its label */
 	STEP_DISOWN,
-	STEP_RELEASE, /* undo STEP_GUARD, and delete the key with the number of copies */
-	STEP_DETACH,  /* make a removed replica a standalone master that keeps its data */
+	STEP_RELEASE,	 /* undo STEP_GUARD, and delete the key with the number of copies */
+	STEP_STANDALONE, /* make a removed replica a standalone master that keeps its data */
 };
 
 enum { SWITCHOVER_PAUSE_MS = 1500 };
@@ -301,8 +301,8 @@ enum { SWITCHOVER_PAUSE_MS = 1500 };
 struct step {
 	enum step_kind kind;
 	/* the instance that gets the order; NULL for a write to the tree */
-	struct copy *copy;
-	struct copy *follower;		     /* for STEP_GRANT and STEP_NUDGE */
+	struct instance *instance;
+	struct instance *follower;	     /* for STEP_GRANT and STEP_NUDGE */
 	char process[INSTANCE_PROCESS_SIZE]; /* for STEP_REVOKE */
 	/* for STEP_FOLLOW: also pause the instance, as STEP_HOLD does */
 	bool holds;
@@ -315,16 +315,16 @@ struct step {
 };
 
 /* Returns the instance with this address, or NULL. */
-struct copy *case_copy(const struct server_case *c, const char *address);
+struct instance *case_instance(const struct server_case *c, const char *address);
 /* Returns the instance at the address of the record's primary, or NULL if there is no record. */
-struct copy *case_primary(const struct server_case *c);
+struct instance *case_primary(const struct server_case *c);
 /* True if the instance answers, and has the run_id `process`. */
-bool copy_is(const struct copy *copy, const char *process);
+bool instance_is(const struct instance *instance, const char *process);
 /* True if the instance answers, and is a follower in the record. */
-bool case_is_follower(const struct server_case *c, const struct copy *copy);
+bool case_is_follower(const struct server_case *c, const struct instance *instance);
 bool case_has_follower_process(const struct server_case *c, const char *process);
 /* True if the instance is a follower in this state. */
-bool case_follows_as(const struct server_case *c, const struct copy *copy,
+bool case_follows_as(const struct server_case *c, const struct instance *instance,
 		     enum follower_state state);
 /* True if the instance's port refuses connections, or if enough probes in a row have failed. The
  * option `health.fall` (settings.fall) says how many. There are two special cases:
@@ -333,20 +333,20 @@ bool case_follows_as(const struct server_case *c, const struct copy *copy,
  * - If the instance has never answered this coordinator, and there is a second sign of the failure,
  *   one failed probe is enough. For a primary, that sign is the nannies' vote against the primary.
  *   For a replica, the sign is that the primary gets acknowledgements from no replica at all. */
-bool case_has_failed(const struct server_case *c, const struct copy *copy);
+bool case_has_failed(const struct server_case *c, const struct instance *instance);
 /* An instance that replies with errors, such as a refused password, counts as not answering.
  * Returns the kind of that error, or FAULT_NONE if the instance answers or is simply silent. */
-enum fault copy_refusal(const struct copy *copy);
+enum fault instance_refusal(const struct instance *instance);
 /* Returns a phrase about an instance that does not answer. The phrase describes the error from
- * copy_refusal() if there is one, and is otherwise "does not answer". */
-const char *copy_silence(const struct copy *copy);
+ * instance_refusal() if there is one, and is otherwise "does not answer". */
+const char *instance_silence(const struct instance *instance);
 /* Returns a limit on a follower's lag. Writes stop waiting for a follower that lags more. */
 uint64_t case_stale_us(const struct server_case *c);
 /* True if the label belongs to this server. A label also has the fleet's id, which may be the
  * current id or an earlier one. */
 bool case_owns_label(const struct server_case *c, const struct label *label);
 /* True if the instance is a master, and its own label names it as the primary of this server. */
-bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy);
+bool case_is_labelled_primary(const struct server_case *c, const struct instance *instance);
 /* True if the eviction policy would soon evict Twinring's own keys. Two policies do that:
  * - allkeys-random evicts from each database in turn. If the clients' data is in another database,
  *   our few keys are among the first to be evicted.
@@ -356,7 +356,7 @@ bool case_evicts_own_keys(const struct server_case *c, const struct replica_view
 bool case_all_answer(const struct server_case *c);
 /* The highest term in the labels of the instances that answer. */
 uint64_t case_highest_term(const struct server_case *c);
-struct instance_process copy_process_of(const struct copy *copy);
+struct instance_process instance_process_of(const struct instance *instance);
 void case_hurry(struct server_case *c, uint32_t ms);
 
 /* How soon to poll again while a replica joins, leaves or catches up. */
@@ -366,7 +366,7 @@ enum { JOINING_POLL_MS = 20, SYNCING_POLL_MS = 200 };
 enum { RENEW_US = 60000000 };
 
 /* These fill in *out and always return true, so that a rule can end with `return step_...()`. */
-bool step_order(struct step *out, enum step_kind kind, struct copy *copy);
+bool step_command(struct step *out, enum step_kind kind, struct instance *instance);
 bool step_record(struct step *out, const struct primary_record *record, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool step_refuse(struct step *out, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -15,7 +15,7 @@
 enum { PASSWORD_BYTES = 24, FAREWELL_US = 2000000, TEST_GRACE_MS = 5000 };
 
 struct member {
-	struct copy copy; /* must be first */
+	struct instance instance; /* must be first */
 	struct replica_link *link;
 	char password[2 * PASSWORD_BYTES + 1];
 	/* if the order in flight is about a follower: that follower's address */
@@ -38,9 +38,9 @@ struct server_driver {
 	uint64_t side_us; /* when the side link was last used */
 };
 
-static struct member *member_of(struct copy *copy)
+static struct member *member_of(struct instance *instance)
 {
-	return (struct member *)copy;
+	return (struct member *)instance;
 }
 
 static void judge_soon(struct server_driver *s)
@@ -50,22 +50,23 @@ static void judge_soon(struct server_driver *s)
 
 /* --- the instances ------------------------------------------------------------------------- */
 
-static void on_news(void *ctx, struct copy *copy, enum step_kind done)
+static void on_news(void *ctx, struct instance *instance, enum step_kind done)
 {
 	struct server_driver *s = ctx;
 	s->c.now_us = clock_now_us();
 	if (done != STEP_NONE)
-		rules_note_done(&s->c, done, copy, case_copy(&s->c, member_of(copy)->about));
+		rules_on_done(&s->c, done, instance,
+			      case_instance(&s->c, member_of(instance)->about));
 	if (done == STEP_PAUSE) failpoint("primary paused");
-	if (done == STEP_CUT) failpoint("copy cut");
+	if (done == STEP_DETACH) failpoint("copy cut");
 	if (done == STEP_LEAD) failpoint("primary made");
 	judge_soon(s);
 }
 
-static struct server_peer peer_of(const struct server_driver *s, struct copy *copy,
+static struct server_peer peer_of(const struct server_driver *s, struct instance *instance,
 				  uint32_t timeout_ms)
 {
-	return (struct server_peer){ .endpoint = { copy->host, copy->port },
+	return (struct server_peer){ .endpoint = { instance->host, instance->port },
 				     .protocol = PROTOCOL_REDIS,
 				     .login = s->login,
 				     .timeout_ms = timeout_ms };
@@ -73,42 +74,42 @@ static struct server_peer peer_of(const struct server_driver *s, struct copy *co
 
 static void connect_member(struct server_driver *s, struct member *m)
 {
-	const struct server_peer peer = peer_of(s, &m->copy, s->c.settings.timeout_ms);
+	const struct server_peer peer = peer_of(s, &m->instance, s->c.settings.timeout_ms);
 	const struct replica_link_events events = { on_news, s };
 	replica_link_free(&m->link);
-	m->link = replica_link_new(s->loop, &peer, s->leadership, &m->copy, &events);
+	m->link = replica_link_new(s->loop, &peer, s->leadership, &m->instance, &events);
 }
 
 /* Find or add the instance with this endpoint. Returns NULL if the list is full. */
-static struct copy *need_copy(struct server_driver *s, const struct endpoint *endpoint)
+static struct instance *need_instance(struct server_driver *s, const struct endpoint *endpoint)
 {
 	struct scratch text = { 0 };
 	char address[INSTANCE_ADDRESS_SIZE];
 	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
 	snprintf(address, sizeof(address), "%.*s", (int)text.n, text.p);
 	scratch_fini(&text);
-	struct copy *copy = case_copy(&s->c, address);
-	if (!copy && s->c.copy_count < CASE_COPIES_MAX) {
-		copy = xcalloc(1, sizeof(struct member));
-		memcpy(copy->address, address, sizeof(address));
-		snprintf(copy->host, sizeof(copy->host), "%s", endpoint->host);
-		copy->port = endpoint->port;
-		copy->rack_rank = RACK_NOT_PREFERRED;
-		s->c.copies[s->c.copy_count++] = copy;
-		connect_member(s, member_of(copy));
+	struct instance *instance = case_instance(&s->c, address);
+	if (!instance && s->c.instance_count < CASE_INSTANCES_MAX) {
+		instance = xcalloc(1, sizeof(struct member));
+		memcpy(instance->address, address, sizeof(address));
+		snprintf(instance->host, sizeof(instance->host), "%s", endpoint->host);
+		instance->port = endpoint->port;
+		instance->rack_rank = RACK_NOT_PREFERRED;
+		s->c.instances[s->c.instance_count++] = instance;
+		connect_member(s, member_of(instance));
 		judge_soon(s);
 	}
-	if (copy) member_of(copy)->needed_us = clock_now_us();
-	return copy;
+	if (instance) member_of(instance)->needed_us = clock_now_us();
+	return instance;
 }
 
 static void need_address(struct server_driver *s, const char *address)
 {
 	struct replica_spec spec;
-	struct copy *copy = case_copy(&s->c, address);
-	if (copy) member_of(copy)->needed_us = clock_now_us();
-	if (copy || replica_spec_parse(address, &spec) != NULL) return;
-	need_copy(s, &spec.endpoint);
+	struct instance *instance = case_instance(&s->c, address);
+	if (instance) member_of(instance)->needed_us = clock_now_us();
+	if (instance || replica_spec_parse(address, &spec) != NULL) return;
+	need_instance(s, &spec.endpoint);
 	replica_spec_fini(&spec);
 }
 
@@ -121,7 +122,7 @@ static void member_free(struct member *m)
 /* Drop the instances that are no longer needed. An instance is needed if a ring, the spec or the
  * record names it. A removed replica stays a little longer, so that it can be detached from the
  * primary. */
-static void keep_needed_copies(struct server_driver *s)
+static void keep_needed_instances(struct server_driver *s)
 {
 	struct server_case *c = &s->c;
 	const uint64_t now_us = clock_now_us();
@@ -129,20 +130,21 @@ static void keep_needed_copies(struct server_driver *s)
 	for (uint32_t i = 0; i < c->record.follower_count; i++)
 		need_address(s, c->record.followers[i].address);
 	uint32_t kept = 0;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		struct member *m = member_of(copy);
-		if (copy->is_listed || copy->is_wanted) m->needed_us = now_us;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		struct member *m = member_of(instance);
+		if (instance->is_listed || instance->is_wanted) m->needed_us = now_us;
 		/* Detaching needs the command REPLICAOF, which a Redis refuses while it loads data.
 		 * So keep a removed replica until it has finished loading. */
-		if (copy->notes.is_owed_detach && copy->is_answering && copy->view.is_loading)
+		if (instance->memory.must_become_standalone && instance->is_answering &&
+		    instance->view.is_loading)
 			m->needed_us = now_us;
 		const bool is_owed =
-		    copy->notes.is_owed_detach && now_us < m->needed_us + FAREWELL_US;
-		if (m->needed_us >= now_us || is_owed) c->copies[kept++] = copy;
+		    instance->memory.must_become_standalone && now_us < m->needed_us + FAREWELL_US;
+		if (m->needed_us >= now_us || is_owed) c->instances[kept++] = instance;
 		else member_free(m);
 	}
-	c->copy_count = kept;
+	c->instance_count = kept;
 }
 
 static uint32_t rack_rank(const struct pool_spec *pool, const char *rack)
@@ -152,20 +154,20 @@ static uint32_t rack_rank(const struct pool_spec *pool, const char *rack)
 	return RACK_NOT_PREFERRED;
 }
 
-static void list_copies(struct server_driver *s, const struct server_driver_plan *plan,
-			const struct server_spec *server, bool is_listed)
+static void list_instances(struct server_driver *s, const struct server_driver_plan *plan,
+			   const struct server_spec *server, bool is_listed)
 {
 	for (uint32_t i = 0; server && i < server_instance_count(server); i++) {
 		const struct replica_spec spec = server_instance_at(server, i);
-		struct copy *copy = need_copy(s, &spec.endpoint);
-		if (!copy) continue;
-		if (is_listed) copy->is_listed = true;
-		else copy->is_wanted = true;
+		struct instance *instance = need_instance(s, &spec.endpoint);
+		if (!instance) continue;
+		if (is_listed) instance->is_listed = true;
+		else instance->is_wanted = true;
 		if (!is_listed && plan->listed) continue;
-		copy->is_host = i == 0;
-		copy->is_in_use = plan->in_use && endpoint_equal(plan->in_use, &spec.endpoint);
-		snprintf(copy->rack, sizeof(copy->rack), "%s", spec.rack ? spec.rack : "");
-		copy->rack_rank = rack_rank(plan->pool, spec.rack);
+		instance->is_host = i == 0;
+		instance->is_in_use = plan->in_use && endpoint_equal(plan->in_use, &spec.endpoint);
+		snprintf(instance->rack, sizeof(instance->rack), "%s", spec.rack ? spec.rack : "");
+		instance->rack_rank = rack_rank(plan->pool, spec.rack);
 	}
 }
 
@@ -195,16 +197,17 @@ void server_driver_plan(struct server_driver *s, const struct server_driver_plan
 	if (hash != s->login_hash) {
 		s->login_hash = hash;
 		server_login_copy(&s->login, &login);
-		for (uint32_t i = 0; i < c->copy_count; i++)
-			connect_member(s, member_of(c->copies[i]));
+		for (uint32_t i = 0; i < c->instance_count; i++)
+			connect_member(s, member_of(c->instances[i]));
 	}
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		copy->is_listed = copy->is_wanted = copy->is_host = copy->is_in_use = false;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		instance->is_listed = instance->is_wanted = instance->is_host =
+		    instance->is_in_use = false;
 	}
-	list_copies(s, plan, plan->listed, true);
-	list_copies(s, plan, plan->wanted, false);
-	keep_needed_copies(s);
+	list_instances(s, plan, plan->listed, true);
+	list_instances(s, plan, plan->wanted, false);
+	keep_needed_instances(s);
 	judge_soon(s);
 }
 
@@ -218,12 +221,12 @@ static void new_password(struct member *m)
 		snprintf(m->password + 2 * i, 3, "%02x", bytes[i]);
 }
 
-static void give_order(struct server_driver *s, const struct step *step)
+static void send_batch(struct server_driver *s, const struct step *step)
 {
-	struct member *m = member_of(step->copy);
+	struct member *m = member_of(step->instance);
 	struct batch commands = { 0 };
 	if (step->kind == STEP_GRANT) new_password(member_of(step->follower));
-	const struct order_details details = {
+	const struct command_details details = {
 		.password = step->follower ? member_of(step->follower)->password : "",
 		.own_user = s->login.user ? s->login.user : "default",
 		.users = replica_link_users(m->link),
@@ -232,8 +235,8 @@ static void give_order(struct server_driver *s, const struct step *step)
 		.uses_tls = s->login.tls->ca != NULL || s->login.tls->insecure,
 	};
 	snprintf(m->about, sizeof(m->about), "%s", step->follower ? step->follower->address : "");
-	orders_write(&s->c, step, &details, &commands);
-	replica_link_order(m->link, step->kind, &commands);
+	step_commands_write(&s->c, step, &details, &commands);
+	replica_link_send_batch(m->link, step->kind, &commands);
 	batch_fini(&commands);
 }
 
@@ -254,14 +257,14 @@ static void on_judge(int fd, short what, void *owner)
 	struct server_driver *s = owner;
 	struct step step;
 	if (s->is_waiting) return;
-	keep_needed_copies(s);
+	keep_needed_instances(s);
 	s->c.now_us = clock_now_us();
 	/* This loop ends, because each order makes its instance busy, and the rules give no order
 	 * to a busy instance. */
 	while (!s->is_waiting && rules_next(&s->c, &step)) {
-		s->is_waiting = step.copy == NULL;
+		s->is_waiting = step.instance == NULL;
 		if (s->is_waiting) s->events.on_write(s->events.ctx, s, &step);
-		else give_order(s, &step);
+		else send_batch(s, &step);
 	}
 	plan_questions(s);
 	s->events.on_judged(s->events.ctx, s);
@@ -272,8 +275,8 @@ static void on_tested(void *ctx, uint64_t goal, const struct replica_view *early
 {
 	struct server_driver *s = ctx;
 	s->c.now_us = clock_now_us();
-	lag_note_test(&s->c, goal, after);
-	lag_note_early_test(&s->c, goal, early);
+	lag_on_test(&s->c, goal, after);
+	lag_on_early_test(&s->c, goal, early);
 	judge_soon(s);
 }
 
@@ -302,10 +305,10 @@ static void use_side_link(struct server_driver *s)
 		return;
 	s->side_us = c->now_us;
 	if (counts) {
-		orders_write_count(c, clock_wall_us(), &count);
+		step_commands_write_count(c, clock_wall_us(), &count);
 		side_link_send(s->side, &count);
 		batch_fini(&count);
-		counting_note_sent(c);
+		counting_on_sent(c);
 	}
 	if (replicas > 0) side_link_test(s->side, replicas, limit_ms);
 }
@@ -315,14 +318,14 @@ static void on_ask(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct server_driver *s = owner;
 	s->asked_us = clock_now_us();
-	for (uint32_t i = 0; i < s->c.copy_count; i++)
-		replica_link_ask(member_of(s->c.copies[i])->link);
+	for (uint32_t i = 0; i < s->c.instance_count; i++)
+		replica_link_ask(member_of(s->c.instances[i])->link);
 	use_side_link(s);
 	io_timer_set(&s->ask, s->c.settings.interval_ms * 1000ULL);
 	judge_soon(s);
 }
 
-void server_driver_note_past_term(struct server_driver *s, uint64_t term)
+void server_driver_remember_past_term(struct server_driver *s, uint64_t term)
 {
 	if (term > s->c.past_term) s->c.past_term = term;
 }
@@ -374,7 +377,8 @@ void server_driver_free(struct server_driver **driver)
 	io_timer_stop(&s->ask);
 	io_timer_stop(&s->judge);
 	side_link_free(&s->side);
-	for (uint32_t i = 0; i < s->c.copy_count; i++) member_free(member_of(s->c.copies[i]));
+	for (uint32_t i = 0; i < s->c.instance_count; i++)
+		member_free(member_of(s->c.instances[i]));
 	server_login_copy(&s->login, NULL);
 	free(s);
 	*driver = NULL;

@@ -58,7 +58,7 @@ void server_driver_hear(struct server_driver *s, const struct promotion_wish *wi
 			enum nannies_view nannies);
 /* Tell the driver that proxies may have seen this term (promotion number). If the driver later has
  * to create a new record for the server, that record starts with a higher term. */
-void server_driver_note_past_term(struct server_driver *s, uint64_t term);
+void server_driver_remember_past_term(struct server_driver *s, uint64_t term);
 /* Call it when the write to the tree has finished. `record` is the server's record now, or NULL. */
 void server_driver_resume(struct server_driver *s, const struct primary_record *record);
 const struct server_case *server_driver_case(struct server_driver *s);

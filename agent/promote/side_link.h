@@ -13,7 +13,7 @@
 #ifndef TWINRING_AGENT_PROMOTE_SIDE_LINK_H
 #define TWINRING_AGENT_PROMOTE_SIDE_LINK_H
 
-#include "agent/promote/orders.h"
+#include "agent/promote/step_commands.h"
 #include "common/client/server_conn.h"
 
 /* Called with the result of a test. `goal` is the replication offset that replicas had to confirm.

@@ -29,52 +29,54 @@ enum {
 /* True if the primary refuses writes, and `copy` has all of the primary's data. A primary that
  * refuses writes also refuses to sync replicas, so a replica's lag cannot be measured. Compare the
  * data instead. */
-static bool has_all_of_sick_primary(const struct server_case *c, const struct copy *copy)
+static bool has_all_of_sick_primary(const struct server_case *c, const struct instance *instance)
 {
-	const struct copy *primary = case_primary(c);
-	return replica_view_refuses_writes(&primary->view) && progress_has_data(c, copy) &&
-	       !primary_record_is_damaged(&c->record, copy->address) &&
-	       progress_contains(c, copy, primary);
+	const struct instance *primary = case_primary(c);
+	return replica_view_refuses_writes(&primary->view) && progress_has_data(c, instance) &&
+	       !primary_record_is_damaged(&c->record, instance->address) &&
+	       progress_contains(c, instance, primary);
 }
 
-static bool can_take_over(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+static bool can_take_over(const struct server_case *c, const struct instance *instance,
+			  uint64_t age_us)
 {
-	if (!case_is_follower(c, copy) ||
-	    leaving_is_useless(c, primary_record_follower(&c->record, copy->address)))
+	if (!case_is_follower(c, instance) ||
+	    leaving_is_useless(c, primary_record_follower(&c->record, instance->address)))
 		return false;
-	return has_all_of_sick_primary(c, copy) ||
-	       (copy->view.role.is_linked && lag_is_in_sync(c, copy, age_us));
+	return has_all_of_sick_primary(c, instance) ||
+	       (instance->view.role.is_linked && lag_is_in_sync(c, instance, age_us));
 }
 
 /* Returns the best follower that is in sync, or NULL. If `address` is not "", only that instance is
  * considered. If the last switchover failed, its target is chosen only if no other follower
  * qualifies. */
-static struct copy *choose_target(const struct server_case *c, const char *address, uint64_t age_us)
+static struct instance *choose_target(const struct server_case *c, const char *address,
+				      uint64_t age_us)
 {
-	struct copy *best = NULL, *failed = NULL;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		if (address[0] && strcmp(address, copy->address) != 0) continue;
-		if (!can_take_over(c, copy, age_us)) continue;
-		if (copy_is(copy, c->notes.switchover.target.process)) failed = copy;
-		else if (new_term_prefers(copy, best)) best = copy;
+	struct instance *best = NULL, *failed = NULL;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		if (address[0] && strcmp(address, instance->address) != 0) continue;
+		if (!can_take_over(c, instance, age_us)) continue;
+		if (instance_is(instance, c->memory.switchover.target.process)) failed = instance;
+		else if (new_term_prefers(instance, best)) best = instance;
 	}
 	return best ? best : failed;
 }
 
-static bool start(struct server_case *c, const struct copy *target, struct step *out)
+static bool start(struct server_case *c, const struct instance *target, struct step *out)
 {
-	c->notes.switchover = (struct planned_switchover){ .phase = SWITCHOVER_PAUSING,
-							   .target = copy_process_of(target) };
-	c->notes.raised_term = 0;
+	c->memory.switchover = (struct planned_switchover){ .phase = SWITCHOVER_PAUSING,
+							    .target = instance_process_of(target) };
+	c->memory.raised_term = 0;
 	return new_term_raise(c, out);
 }
 
 static bool begin_for_wish(struct server_case *c, struct step *out)
 {
-	struct planned_switchover *h = &c->notes.switchover;
+	struct planned_switchover *h = &c->memory.switchover;
 	const char *to = c->wish.to;
-	const struct copy *named = to[0] ? case_copy(c, to) : NULL;
+	const struct instance *named = to[0] ? case_instance(c, to) : NULL;
 	if (to[0] && (!named || !named->is_listed))
 		return step_refuse(out, "%s is not an address of %s", to, c->settings.server);
 	if (named && case_has_failed(c, named))
@@ -82,7 +84,7 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	char why[REPORT_WHY_SIZE];
 	if (named && named->is_answering && !fitness_check(c, case_primary(c), named, why))
 		return step_refuse(out, "%.100s %.450s", to, why);
-	const struct copy *target = choose_target(c, to, IN_SYNC_US);
+	const struct instance *target = choose_target(c, to, IN_SYNC_US);
 	if (target) return start(c, target, out);
 	if (h->wanted_us == 0) h->wanted_us = c->now_us;
 	case_hurry(c, TARGET_POLL_MS);
@@ -92,14 +94,14 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	return step_refuse(out, "no replica is in sync with the primary");
 }
 
-static bool could_follow(const struct server_case *c, const struct copy *copy,
-			 const struct copy *primary)
+static bool could_follow(const struct server_case *c, const struct instance *instance,
+			 const struct instance *primary)
 {
 	char why[REPORT_WHY_SIZE];
-	return fitness_check(c, primary, copy, why);
+	return fitness_check(c, primary, instance, why);
 }
 
-static void explain_broken_disk(struct server_case *c, const struct copy *target)
+static void explain_broken_disk(struct server_case *c, const struct instance *target)
 {
 	const struct case_settings *s = &c->settings;
 	const int n =
@@ -118,9 +120,9 @@ static void explain_broken_disk(struct server_case *c, const struct copy *target
 bool switchover_begin(struct server_case *c, struct step *out)
 {
 	if (c->has_wish) return begin_for_wish(c, out);
-	const struct copy *primary = case_primary(c);
-	const struct case_notes *n = &c->notes;
-	const struct copy *target = choose_target(c, "", case_stale_us(c));
+	const struct instance *primary = case_primary(c);
+	const struct case_memory *n = &c->memory;
+	const struct instance *target = choose_target(c, "", case_stale_us(c));
 	const bool is_sick =
 	    c->settings.mode == CASE_IN_FORCE && replica_view_refuses_writes(&primary->view);
 	const uint64_t retry_us = is_sick ? SICK_RETRY_US : RETRY_US;
@@ -140,33 +142,33 @@ bool switchover_begin(struct server_case *c, struct step *out)
 
 /* Abort the switchover. If the primary is already cut, healthy_primary.c makes it a master
  * again. */
-static bool undo(struct server_case *c, struct copy *primary, const char *why, struct step *out)
+static bool undo(struct server_case *c, struct instance *primary, const char *why, struct step *out)
 {
-	struct planned_switchover *h = &c->notes.switchover;
+	struct planned_switchover *h = &c->memory.switchover;
 	h->phase = SWITCHOVER_UNDOING;
 	snprintf(h->why, sizeof(h->why), "%.100s %s", h->target.address, why);
-	return step_order(out, STEP_UNPAUSE, primary);
+	return step_command(out, STEP_UNPAUSE, primary);
 }
 
 static bool end_undone(struct server_case *c, struct step *out)
 {
-	const struct planned_switchover was = c->notes.switchover;
-	c->notes.switchover =
+	const struct planned_switchover was = c->memory.switchover;
+	c->memory.switchover =
 	    (struct planned_switchover){ .target = was.target, .failed_us = c->now_us };
 	case_hurry(c, DRAIN_POLL_MS);
 	return c->has_wish && step_refuse(out, "%s; the primary continues", was.why);
 }
 
-static struct primary_record record_of(const struct server_case *c, const struct copy *target,
+static struct primary_record record_of(const struct server_case *c, const struct instance *target,
 				       bool has_every_write)
 {
-	const struct copy *primary = case_primary(c);
+	const struct instance *primary = case_primary(c);
 	struct primary_record next = new_term_record(c, target);
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		const struct copy *copy = c->copies[i];
-		if (copy == primary || (case_is_follower(c, copy) && !copy->is_busy &&
-					progress_contains(c, copy, target)))
-			new_term_keep_follower(&next, copy);
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		if (instance == primary || (case_is_follower(c, instance) && !instance->is_busy &&
+					    progress_contains(c, instance, target)))
+			new_term_keep_follower(&next, instance);
 	}
 	if (!has_every_write) return next;
 	memcpy(next.heir_of, c->record.primary.process, sizeof(next.heir_of));
@@ -177,18 +179,18 @@ static struct primary_record record_of(const struct server_case *c, const struct
 
 /* The last steps: cut the followers, check the target's data, and record the target as the primary.
  * The old primary is already cut, so its data is final. */
-static bool finish(struct server_case *c, struct copy *primary, struct copy *target,
+static bool finish(struct server_case *c, struct instance *primary, struct instance *target,
 		   struct step *out)
 {
-	const struct planned_switchover *h = &c->notes.switchover;
-	for (uint32_t i = 0; i < c->copy_count; i++) {
-		struct copy *copy = c->copies[i];
-		if (case_is_follower(c, copy) && !copy->is_busy && !copy->view.is_loading &&
-		    !replica_view_is_cut(&copy->view) &&
-		    (copy == target || !case_follows_as(c, copy, FOLLOWER_HELD)))
-			return step_order(out, STEP_CUT, copy);
+	const struct planned_switchover *h = &c->memory.switchover;
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		struct instance *instance = c->instances[i];
+		if (case_is_follower(c, instance) && !instance->is_busy &&
+		    !instance->view.is_loading && !replica_view_is_detached(&instance->view) &&
+		    (instance == target || !case_follows_as(c, instance, FOLLOWER_HELD)))
+			return step_command(out, STEP_DETACH, instance);
 	}
-	if (target->is_busy || !replica_view_is_cut(&target->view)) return false;
+	if (target->is_busy || !replica_view_is_detached(&target->view)) return false;
 	/* The target caught up while the primary was paused (`is_exact`). But the pause expires by
 	 * itself after SWITCHOVER_PAUSE_MS, and the primary then runs writes again.
 	 * - If the primary was cut before the pause expired, the target has every write. The
@@ -196,7 +198,7 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 	 * - If the primary was cut later, the target must have reached the primary's offset. */
 	const bool has_every_write =
 	    h->is_exact &&
-	    (h->is_cut_in_time || target->view.role.offset >= primary->view.role.offset);
+	    (h->is_detached_in_time || target->view.role.offset >= primary->view.role.offset);
 	if (!progress_has_data(c, target) ||
 	    (!has_every_write && !has_all_of_sick_primary(c, target)))
 		return undo(c, primary, "is missing writes that came after the pause", out);
@@ -213,23 +215,25 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 
 bool switchover_next(struct server_case *c, struct step *out)
 {
-	struct planned_switchover *h = &c->notes.switchover;
-	struct copy *primary = case_primary(c), *target = case_copy(c, h->target.address);
+	struct planned_switchover *h = &c->memory.switchover;
+	struct instance *primary = case_primary(c), *target = case_instance(c, h->target.address);
 	case_hurry(c, DRAIN_POLL_MS);
 	if (h->phase == SWITCHOVER_UNDOING) return end_undone(c, out);
-	if (!copy_is(target, h->target.process)) return undo(c, primary, "does not answer", out);
+	if (!instance_is(target, h->target.process))
+		return undo(c, primary, "does not answer", out);
 	if (h->phase == SWITCHOVER_PAUSING) {
 		if (h->pause_sent_us != 0)
 			return undo(c, primary,
 				    "cannot take over: the primary's CLIENT PAUSE failed", out);
 		h->pause_sent_us = c->now_us;
-		return step_order(out, STEP_PAUSE, primary);
+		return step_command(out, STEP_PAUSE, primary);
 	}
-	h->is_exact |= target->notes.progress.proven_us >= h->paused_us;
+	h->is_exact |= target->memory.progress.proven_us >= h->paused_us;
 	h->is_drained |= h->is_exact || has_all_of_sick_primary(c, target);
 	if (c->now_us > h->pause_sent_us + (h->is_drained ? FINISH_US : DRAIN_US))
 		return undo(c, primary, "has not caught up in time", out);
 	if (!h->is_drained) return false;
-	if (!replica_view_is_cut(&primary->view)) return step_order(out, STEP_CUT, primary);
+	if (!replica_view_is_detached(&primary->view))
+		return step_command(out, STEP_DETACH, primary);
 	return finish(c, primary, target, out);
 }

@@ -74,10 +74,10 @@ void sync_rights_take(struct slice user_rules, const char *own_user, struct batc
 		    slice_begins(user.name, SLICE(REPLICA_USER_PREFIX)))
 			continue;
 		char *name = xstrndup(user.name.p, user.name.n);
-		char *note = xasprintf(TOOK_USER_PREFIX "%u-%s", user.rights, name);
-		batch_add(out, "ACL", "SETUSER", note, "off");
+		char *marker = xasprintf(TOOK_USER_PREFIX "%u-%s", user.rights, name);
+		batch_add(out, "ACL", "SETUSER", marker, "off");
 		batch_add(out, "ACL", "SETUSER", name, "-sync", "-psync");
-		free(note);
+		free(marker);
 		free(name);
 	}
 }
@@ -101,13 +101,13 @@ void sync_rights_give_back(struct slice user_rules, const char *own_user, struct
 		if (!slice_begins(user.name, SLICE(TOOK_USER_PREFIX)) ||
 		    user.name.n <= digit_at + 2)
 			continue;
-		char *note = xstrndup(user.name.p, user.name.n);
-		const char *name = note + digit_at + 2;
-		unsigned had = (unsigned)(note[digit_at] - '0');
+		char *marker = xstrndup(user.name.p, user.name.n);
+		const char *name = marker + digit_at + 2;
+		unsigned had = (unsigned)(marker[digit_at] - '0');
 		if (!is_unrestricted(user_rules, name, had)) had = 0;
 		if (had & SYNC) batch_add(out, "ACL", "SETUSER", name, "+sync");
 		if (had & PSYNC) batch_add(out, "ACL", "SETUSER", name, "+psync");
-		batch_add(out, "ACL", "DELUSER", note);
-		free(note);
+		batch_add(out, "ACL", "DELUSER", marker);
+		free(marker);
 	}
 }

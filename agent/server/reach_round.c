@@ -8,7 +8,7 @@
 
 enum { TIMEOUT_MS = 1000, SERVERS_AT_ONCE = 64 };
 
-struct asked_copy {
+struct asked_instance {
 	struct reached_server *server;
 	struct probe *probe; /* NULL once the probe has ended */
 };
@@ -17,7 +17,7 @@ struct reached_server {
 	struct reach_round *round;
 	const struct pool_spec *pool;
 	const struct server_spec *spec;
-	struct asked_copy copies[INSTANCES_MAX];
+	struct asked_instance instances[INSTANCES_MAX];
 	uint32_t open_count;
 	bool is_named;
 };
@@ -35,10 +35,10 @@ struct reach_round {
 
 static void cancel_probes(struct reached_server *s)
 {
-	for (uint32_t i = 0; i < INSTANCES_MAX; i++) probe_cancel(&s->copies[i].probe);
+	for (uint32_t i = 0; i < INSTANCES_MAX; i++) probe_cancel(&s->instances[i].probe);
 }
 
-static void note_missed(json_t *missed, const struct reached_server *s)
+static void record_missed(json_t *missed, const struct reached_server *s)
 {
 	if (!json_object_get(missed, s->pool->name))
 		json_object_set_new(missed, s->pool->name, json_object());
@@ -48,15 +48,15 @@ static void note_missed(json_t *missed, const struct reached_server *s)
 
 static void on_probe(void *ctx, const struct probe_result *r)
 {
-	struct asked_copy *copy = ctx;
-	struct reached_server *s = copy->server;
+	struct asked_instance *instance = ctx;
+	struct reached_server *s = instance->server;
 	struct reach_round *round = s->round;
-	copy->probe = NULL;
+	instance->probe = NULL;
 	if (--s->open_count > 0 && !r->has_answered) return;
 	cancel_probes(s);
 	round->result.reached_count += r->has_answered;
 	round->result.named_reached_count += r->has_answered && s->is_named;
-	if (!r->has_answered && s->is_named) note_missed(round->result.missed, s);
+	if (!r->has_answered && s->is_named) record_missed(round->result.missed, s);
 	round->ended_count++;
 	io_timer_set(&round->next, 0);
 }
@@ -73,8 +73,9 @@ static void ask_server(struct reached_server *s)
 					  ? s->pool->connect_timeout_ms
 					  : TIMEOUT_MS,
 		};
-		s->copies[i].server = s;
-		s->copies[i].probe = probe_start(s->round->loop, &target, on_probe, &s->copies[i]);
+		s->instances[i].server = s;
+		s->instances[i].probe =
+		    probe_start(s->round->loop, &target, on_probe, &s->instances[i]);
 	}
 }
 

@@ -96,8 +96,8 @@ const char *redis_need_type(enum redis_need need)
 	return types[need];
 }
 
-static void note_lack(struct redis_lacks *l, enum redis_need need, const char *command,
-		      struct slice error)
+static void record_lack(struct redis_lacks *l, enum redis_need need, const char *command,
+			struct slice error)
 {
 	char *list = l->commands[need];
 	const size_t at = strlen(list);
@@ -115,7 +115,7 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 	struct resp_cursor rest;
 	if (a->why) return;
 	t->met_busy_server |= redis_must_ask_again(a->bytes);
-	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, NEED_ALWAYS, "EVAL", a->bytes);
+	if (redis_refuses_command(a->bytes)) record_lack(&t->lacks, NEED_ALWAYS, "EVAL", a->bytes);
 	if (!resp_enter(a->bytes, &rest) || rest.left == 0) return;
 	const struct slice dump = resp_text(resp_next(&rest));
 	if (dump.n > 0) scratch_puts(&t->dump, dump);
@@ -129,8 +129,8 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 		 * under NEED_ALWAYS, which rules out a ring change. */
 		const bool forbidden =
 		    rows[i].need == NEED_FIELD_TTLS && !memmem(error.p, error.n, "Unknown", 7);
-		note_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,
-			  error);
+		record_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,
+			    error);
 	}
 }
 
@@ -141,7 +141,7 @@ static void trial_on_alone(void *ctx, const struct server_answer *a)
 	while (rows[t->next].place != ALONE) t->next++;
 	const struct needed_command *r = &rows[t->next++];
 	t->met_busy_server |= redis_must_ask_again(a->bytes);
-	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, r->need, r->command, a->bytes);
+	if (redis_refuses_command(a->bytes)) record_lack(&t->lacks, r->need, r->command, a->bytes);
 }
 
 void redis_trial_begin(struct redis_trial *t, struct server_conn *c)

@@ -14,7 +14,8 @@ static bool is_compared(const char *name)
 		"port", "bind*", "unixsocket*", "tls-*", "dir", "*file", "*filename", "appenddirname",
 		"syslog-*", "daemonize", "supervised", "*cpulist", "cluster-*", "requirepass",
 		"hash-seed",
-		/* Replication has its own checks: see orders.c and fitness.c in agent/promote. */
+		/* Replication has its own checks: see step_commands.c and fitness.c in
+		 * agent/promote. */
 		"master*", "primary*", "replicaof", "slaveof", "replica-*", "slave-*", "min-replicas-*",
 		"min-slaves-*", "repl-diskless-load",
 	};

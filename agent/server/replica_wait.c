@@ -12,8 +12,8 @@ enum replica_rule replica_rule_of(const struct pool_spec *pool, const struct ser
 	return pool_is_coordinated(pool) ? REPLICA_RULE_BY_KEY : REPLICA_RULE_ALWAYS;
 }
 
-static void note_failure(struct replica_wait *w, enum failure_code code, const char *command,
-			 struct slice why)
+static void record_failure(struct replica_wait *w, enum failure_code code, const char *command,
+			   struct slice why)
 {
 	if (w->why[0]) return;
 	w->code = code;
@@ -28,8 +28,8 @@ static void note_failure(struct replica_wait *w, enum failure_code code, const c
 static bool is_answered(struct replica_wait *w, const char *command, const struct server_answer *a)
 {
 	if (!a->why && !resp_is_error(a->bytes)) return true;
-	if (a->why) note_failure(w, FAILURE_OTHER, command, slice_of(a->why));
-	else note_failure(w, failure_code_of_reply(a->bytes), command, a->bytes);
+	if (a->why) record_failure(w, FAILURE_OTHER, command, slice_of(a->why));
+	else record_failure(w, failure_code_of_reply(a->bytes), command, a->bytes);
 	return false;
 }
 
@@ -48,8 +48,8 @@ static void on_waited(void *ctx, const struct server_answer *a)
 	struct replica_wait *w = ctx;
 	int64_t replicas = 0;
 	if (is_answered(w, "WAIT", a) && (!resp_integer(a->bytes, &replicas) || replicas < 1))
-		note_failure(w, FAILURE_NO_REPLICA, "WAIT",
-			     SLICE("no replica has confirmed the writes"));
+		record_failure(w, FAILURE_NO_REPLICA, "WAIT",
+			       SLICE("no replica has confirmed the writes"));
 	if (w->must_count_again && !w->why[0]) ask_replicas(w);
 	else finish(w);
 }
@@ -107,8 +107,8 @@ void replica_wait_start(struct replica_wait *w, struct server_conn *conn, enum r
 				w);
 }
 
-void replica_wait_look(struct replica_wait *w, struct server_conn *conn, enum replica_rule rule,
-		       replica_wait_fn done, void *ctx)
+void replica_wait_check(struct replica_wait *w, struct server_conn *conn, enum replica_rule rule,
+			replica_wait_fn done, void *ctx)
 {
 	replica_wait_start(w, conn, rule, done, ctx);
 	/* It is not too late to change `way`. If replica_wait_start() chose to increment the

@@ -62,7 +62,7 @@ void replica_wait_start(struct replica_wait *w, struct server_conn *conn, enum r
 			replica_wait_fn done, void *ctx);
 /* As replica_wait_start(), for a caller that has written nothing. It does not increment the
  * progress counter. */
-void replica_wait_look(struct replica_wait *w, struct server_conn *conn, enum replica_rule rule,
-		       replica_wait_fn done, void *ctx);
+void replica_wait_check(struct replica_wait *w, struct server_conn *conn, enum replica_rule rule,
+			replica_wait_fn done, void *ctx);
 
 #endif

@@ -576,10 +576,10 @@ static void zk_note_watch(struct store_zk *z, const struct store_call *c, int rc
 {
 	char path[ZK_PATH_MAX];
 	zk_path(z, c, path);
-	if (rc == ZOK) zk_watches_note(z->watches, zk_kind_of(c), path);
+	if (rc == ZOK) zk_watches_record(z->watches, zk_kind_of(c), path);
 	if (rc != ZNONODE) return;
 	zk_watches_forget(z->watches, ZK_WATCH_CHILDREN, path);
-	zk_watches_note(z->watches, ZK_WATCH_DATA, path);
+	zk_watches_record(z->watches, ZK_WATCH_DATA, path);
 }
 
 static void zk_tell_change(void *ctx, const char *path)

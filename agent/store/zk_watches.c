@@ -100,7 +100,7 @@ bool zk_watches_admit(struct zk_watches *w, enum zk_watch_kind kind, const char 
 	return is_admitted;
 }
 
-void zk_watches_note(struct zk_watches *w, enum zk_watch_kind kind, const char *path)
+void zk_watches_record(struct zk_watches *w, enum zk_watch_kind kind, const char *path)
 {
 	char *key = xasprintf("%c%s", (char)kind, path);
 	watch_add(w, key);

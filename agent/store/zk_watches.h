@@ -48,7 +48,7 @@ struct zk_watches *zk_watches_new(const struct zk_watches_events *events);
  * the path will be polled. */
 bool zk_watches_admit(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* Call it when a reply shows that the watch is set. */
-void zk_watches_note(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
+void zk_watches_record(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* Call it when the watch has fired, or turns out not to have been set. */
 void zk_watches_forget(struct zk_watches *w, enum zk_watch_kind kind, const char *path);
 /* Call it every ZK_WATCHES_TICK_US while connected. The function uses the callbacks to poll paths

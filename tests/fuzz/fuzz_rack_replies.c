@@ -128,12 +128,12 @@ static void try_repair(const struct repair_ops *ops, struct rack_node *source,
 {
 	struct rack_state at_source = { 0 }, at_target = { 0 };
 	const struct slice key = SLICE("k");
-	const struct rack_look looks[] = { { source, key, &at_source },
-					   { target, key, &at_target } };
-	struct repair_order order = {
+	const struct rack_check checks[] = { { source, key, &at_source },
+					     { target, key, &at_target } };
+	struct key_repair order = {
 		.key = key, .source = source, .at_source = &at_source, .at_target = &at_target
 	};
-	if (ops->look(source->link->set, looks, 2, LOOK_CONTENTS) &&
+	if (ops->check(source->link->set, checks, 2, CHECK_CONTENTS) &&
 	    rack_difference(&at_source, &at_target, TOLERANCE_MS) != DIFFERENCE_NONE)
 		ops->copy(target, &order, 1, TOLERANCE_MS);
 }

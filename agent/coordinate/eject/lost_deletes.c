@@ -10,8 +10,8 @@
 enum { SILENT_MS = 5000, DELETE_AGAIN_MS = 2000, TURN_MS = 30000 };
 
 /* The working state of one call of lost_deletes_read(). */
-struct notes_reading {
-	struct lost_deletes *notes;
+struct deletes_reading {
+	struct lost_deletes *deletes;
 	struct managed_pool *mp;
 	const struct members *all;
 	const struct mirror_node *live;
@@ -51,13 +51,13 @@ static const struct pool_member *member_at(const struct members *all, const char
 }
 
 /* True if this agent, which has no session, has been gone for the whole grace period. */
-static bool has_ended(struct notes_reading *r, const char *agent)
+static bool has_ended(struct deletes_reading *r, const char *agent)
 {
 	const uint64_t now = clock_now_us();
 	const json_t *before = json_object_get(r->silent_before, agent);
 	const uint64_t since_us = before ? (uint64_t)json_integer_value(before) : now;
 	const uint64_t silent_ms = (now - since_us) / 1000;
-	json_object_set_new(r->notes->silent_us, agent, json_integer((json_int_t)since_us));
+	json_object_set_new(r->deletes->silent_us, agent, json_integer((json_int_t)since_us));
 	if (silent_ms < SILENT_MS) managed_pool_run_in(r->mp, SILENT_MS - silent_ms);
 	return silent_ms >= SILENT_MS;
 }
@@ -66,9 +66,9 @@ static bool has_ended(struct notes_reading *r, const char *agent)
  * flushing all at once would overload the database behind the cache. So each server needs a turn,
  * which lasts TURN_MS. At most a third of the servers have a turn at the same time, but two are
  * always allowed. */
-static bool has_turn(struct notes_reading *r, const char *server)
+static bool has_turn(struct deletes_reading *r, const char *server)
 {
-	json_t *turns = r->notes->turns_us, *began = NULL;
+	json_t *turns = r->deletes->turns_us, *began = NULL;
 	const uint64_t now = clock_now_us();
 	const char *name = NULL;
 	void *next = NULL;
@@ -96,7 +96,7 @@ static void add_found(struct lost_deletes *l, const char *server, json_t *why, c
 	json_decref(why);
 }
 
-static void judge_node(struct notes_reading *r, const char *path, const char *agent,
+static void judge_node(struct deletes_reading *r, const char *path, const char *agent,
 		       const struct mirror_node *n)
 {
 	const bool is_live = mirror_lists(r->live, agent);
@@ -107,7 +107,7 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
 	const struct pool_member *m = member_at(r->all, out_string(doc, "address"));
 	const bool is_lost = json_is_true(json_object_get(doc, "lost"));
-	const bool has_notes = out_integer(doc, "notes") > 0;
+	const bool has_pending_deletes = out_integer(doc, "notes") > 0;
 	json_decref(doc);
 	/* The grace period applies only to a server in the ring. An ejected server will be flushed
 	 * anyway. */
@@ -118,10 +118,10 @@ static void judge_node(struct notes_reading *r, const char *path, const char *ag
 	const struct pool_state *s = &r->mp->state;
 	const bool may_wait = serves && (!s->transition || pool_state_is_returning(s));
 	if (!is_lost && (is_live || (may_wait && !has_ended(r, agent)))) return;
-	const bool matters = m && (is_lost || has_notes);
+	const bool matters = m && (is_lost || has_pending_deletes);
 	if (matters && r->flushes && may_wait && !has_turn(r, m->name)) return;
 	if (matters && r->flushes)
-		add_found(r->notes, m->name,
+		add_found(r->deletes, m->name,
 			  json_sprintf(is_lost ? "a proxy of %s has lost deletes for it"
 					       : "host %s has gone with pending deletes for it",
 				       agent),
@@ -143,7 +143,7 @@ static bool names_member(const struct members *all, const char *node)
 	return false;
 }
 
-static void read_server(struct notes_reading *r, const char *node)
+static void read_server(struct deletes_reading *r, const char *node)
 {
 	char path[STORE_PATH_MAX];
 	pool_path(path, r->mp->name, "gutter/%s", node);
@@ -163,12 +163,12 @@ bool lost_deletes_read(struct lost_deletes *l, struct managed_pool *mp, const st
 		       bool flushes)
 {
 	char path[STORE_PATH_MAX];
-	struct notes_reading r = { .notes = l,
-				   .mp = mp,
-				   .all = all,
-				   .live = mirror_list(mp->c->mirror, "live"),
-				   .silent_before = l->silent_us,
-				   .flushes = flushes };
+	struct deletes_reading r = { .deletes = l,
+				     .mp = mp,
+				     .all = all,
+				     .live = mirror_list(mp->c->mirror, "live"),
+				     .silent_before = l->silent_us,
+				     .flushes = flushes };
 	l->silent_us = json_object();
 	if (!l->turns_us) l->turns_us = json_object();
 	json_decref(l->found);

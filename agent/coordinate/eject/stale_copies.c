@@ -5,8 +5,8 @@
 #include "common/model/pool/ring_body.h"
 #include "common/ring/ring_handover.h"
 
-void stale_copies_note_return(struct managed_pool *mp, const struct members *all, json_t *regained,
-			      const char *server, struct pool_state *next)
+void stale_copies_record_return(struct managed_pool *mp, const struct members *all,
+				json_t *regained, const char *server, struct pool_state *next)
 {
 	if (!next->unswept[0]) json_object_clear(regained);
 	next->unswept_by_returns =
@@ -27,7 +27,7 @@ struct partner_search {
 	bool is_found;
 };
 
-static void note_handover(void *ctx, uint32_t from, uint32_t to)
+static void record_handover(void *ctx, uint32_t from, uint32_t to)
 {
 	struct partner_search *s = ctx;
 	char room[LOST_ENTRY_MAX];
@@ -51,7 +51,7 @@ static bool is_partner(const struct managed_pool *mp, const json_t *regained, co
 	struct ring *from = NULL, *to = NULL;
 	s.is_found = pool_ring_build(old->pools, &from) != ERR_NONE ||
 		     pool_ring_build(new->pools, &to) != ERR_NONE;
-	if (!s.is_found) ring_handover_each(from, to, note_handover, &s);
+	if (!s.is_found) ring_handover_each(from, to, record_handover, &s);
 	ring_free(&from);
 	ring_free(&to);
 	topology_free(&old);

@@ -27,8 +27,8 @@
 
 /* Record in the state `next` that this server returns, and that the servers which stood in for it
  * still have copies of its keys. */
-void stale_copies_note_return(struct managed_pool *mp, const struct members *all, json_t *regained,
-			      const char *server, struct pool_state *next);
+void stale_copies_record_return(struct managed_pool *mp, const struct members *all,
+				json_t *regained, const char *server, struct pool_state *next);
 /* Returns true if other servers may take over the keys of `server`, which is ejected. Returns false
  * if stale copies of those keys may still exist. If `empty` is true, the function does not wait for
  * the sweep: it flushes the servers that have stale copies, and then removes them from the unswept

@@ -7,9 +7,9 @@
 #include "common/model/pool/replication.h"
 
 static uint64_t hash_of(const struct pool_spec *pool, const struct server_spec *server,
-			uint32_t copy)
+			uint32_t instance_index)
 {
-	const struct endpoint endpoint = server_instance_at(server, copy).endpoint;
+	const struct endpoint endpoint = server_instance_at(server, instance_index).endpoint;
 	const uint64_t seed = (uint64_t)pool->protocol << 16 | endpoint.port;
 	return XXH3_64bits_withSeed(endpoint.host, strlen(endpoint.host), seed);
 }

@@ -109,10 +109,10 @@ static bool choose_mode(const struct compared_rings *from, const char *name, boo
 
 static bool has_address(const struct server_spec *server, const char *address)
 {
-	struct replica_spec copy;
-	if (replica_spec_parse(address, &copy) != NULL) return false;
-	const bool has = server_instance_index(server, &copy.endpoint) >= 0;
-	replica_spec_fini(&copy);
+	struct replica_spec instance;
+	if (replica_spec_parse(address, &instance) != NULL) return false;
+	const bool has = server_instance_index(server, &instance.endpoint) >= 0;
+	replica_spec_fini(&instance);
 	return has;
 }
 

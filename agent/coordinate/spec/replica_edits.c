@@ -28,7 +28,7 @@ static bool is_same_server(const struct pool_spec *current, const struct server_
 	       !pool_is_coordinated(wanted->pool) && spec_has_data(wanted, is);
 }
 
-static void take_copies(struct server_spec *to, const struct server_spec *from)
+static void take_instances(struct server_spec *to, const struct server_spec *from)
 {
 	to->name = from->name;
 	to->endpoint = from->endpoint;
@@ -57,7 +57,7 @@ struct pool_spec replica_edits_apply(const struct pool_spec *current, const stru
 	for (uint32_t i = 0; i < out.server_count; i++) {
 		struct server_spec *was = &out.servers[i];
 		const struct server_spec *is = pool_spec_server(wanted->pool, was->ring_name);
-		if (is && is_same_server(current, was, wanted, is)) take_copies(was, is);
+		if (is && is_same_server(current, was, wanted, is)) take_instances(was, is);
 	}
 	return out;
 }
@@ -69,7 +69,7 @@ struct pool_spec replica_edits_leave_out(const struct pool_spec *current, const 
 	for (uint32_t i = 0; i < out.server_count; i++) {
 		struct server_spec *is = &out.servers[i];
 		const struct server_spec *was = pool_spec_server(current, is->ring_name);
-		if (was && is_same_server(current, was, wanted, is)) take_copies(is, was);
+		if (was && is_same_server(current, was, wanted, is)) take_instances(is, was);
 	}
 	return out;
 }
@@ -117,11 +117,11 @@ static bool find_primary(const struct check *c, const struct server_spec *s,
 	return true;
 }
 
-static bool keeps_all_copies(const struct server_spec *was, const struct server_spec *is)
+static bool keeps_all_instances(const struct server_spec *was, const struct server_spec *is)
 {
 	for (uint32_t i = 0; i < server_instance_count(was); i++) {
-		const struct replica_spec copy = server_instance_at(was, i);
-		if (server_instance_index(is, &copy.endpoint) < 0) return false;
+		const struct replica_spec instance = server_instance_at(was, i);
+		if (server_instance_index(is, &instance.endpoint) < 0) return false;
 	}
 	return true;
 }
@@ -134,7 +134,7 @@ static void check_primary_stays(struct check *c, const struct server_spec *was,
 	struct scratch address = { 0 };
 	/* With Sentinel, the primary is found even if the spec does not list its address. */
 	if (uses_sentinel(wanted->pool)) return;
-	if (!uses_sentinel(c->current) && keeps_all_copies(was, is)) return;
+	if (!uses_sentinel(c->current) && keeps_all_instances(was, is)) return;
 	if (!pool_is_coordinated(c->current) &&
 	    (spec_has_data(wanted, is) || wanted->confirm_loss == c->mp->state.epoch))
 		return;

@@ -21,8 +21,8 @@ static void tell_deletion(struct managed_pool *mp, const struct mirror_node *sta
 	mp->spec_loss.is_told = true;
 }
 
-void spec_loss_note(struct managed_pool *mp, const struct mirror_node *spec,
-		    const struct mirror_node *state)
+void spec_loss_check(struct managed_pool *mp, const struct mirror_node *spec,
+		     const struct mirror_node *state)
 {
 	struct spec_loss *loss = &mp->spec_loss;
 	char path[STORE_PATH_MAX];

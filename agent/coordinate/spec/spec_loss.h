@@ -15,7 +15,7 @@
 
 /* Call it in each pass of the coordinator over the pool, with the pool's nodes `spec` and
  * `state`. */
-void spec_loss_note(struct managed_pool *mp, const struct mirror_node *spec,
-		    const struct mirror_node *state);
+void spec_loss_check(struct managed_pool *mp, const struct mirror_node *spec,
+		     const struct mirror_node *state);
 
 #endif

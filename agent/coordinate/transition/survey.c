@@ -412,7 +412,7 @@ static void asked_on_up(void *ctx)
 	struct asked_server *a = ctx;
 	if (a->survey->stage != STAGE_FACTS || a->ended) return;
 	if (a->replica_rule == REPLICA_RULE_NEVER) ask_facts(a);
-	else replica_wait_look(&a->replica_wait, a->conn, a->replica_rule, asked_on_copied, a);
+	else replica_wait_check(&a->replica_wait, a->conn, a->replica_rule, asked_on_copied, a);
 }
 
 static void asked_on_down(void *ctx, const char *why)

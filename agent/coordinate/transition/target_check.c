@@ -408,5 +408,5 @@ void target_check(const struct target_question *q, struct target_answer *out)
 	const char *script_risk = cost_script_risk(q->ring, q->next);
 	if (script_risk && out->notes[0]) strlcat(out->notes, "\n", sizeof(out->notes));
 	if (script_risk) strlcat(out->notes, script_risk, sizeof(out->notes));
-	survey_notes(q->servers, q->count, is_store(q), out->notes);
+	survey_warnings(q->servers, q->count, is_store(q), out->notes);
 }

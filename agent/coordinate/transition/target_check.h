@@ -20,7 +20,7 @@
 #include <jansson.h>
 
 #include "agent/coordinate/transition/survey.h"
-#include "agent/coordinate/transition/survey_notes.h"
+#include "agent/coordinate/transition/survey_warnings.h"
 #include "agent/server/server_label.h"
 
 struct target_question {
@@ -44,7 +44,7 @@ struct target_answer {
 	bool by_label;	  /* some of `has_data` is known from labels, not from an operator */
 	json_t *has_data; /* names of servers whose data are at the new address, so that the old
 			   * ones count as lost for this transition */
-	char notes[SURVEY_NOTES_MAX]; /* lines: good to know, but no reason against it */
+	char notes[SURVEY_WARNINGS_MAX]; /* lines: good to know, but no reason against it */
 };
 
 void target_check(const struct target_question *q, struct target_answer *out);

@@ -71,7 +71,7 @@ static enum ctl_exit change_pool(struct ctl *c, const struct args *a)
 					    .wait = args_option(a, "wait") != NULL };
 	enum ctl_exit e = text_read(file.path, &file.text);
 	if (e == CTL_OK) e = spec_change(c, &change);
-	if (e == CTL_OK) open_tree_note_password(c, change.pool);
+	if (e == CTL_OK) open_tree_warn_of_password(c, change.pool);
 	scratch_fini(&file.text);
 	return e;
 }

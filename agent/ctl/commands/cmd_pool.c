@@ -177,7 +177,7 @@ static enum ctl_exit pool_add_run(struct ctl *c, const struct args *a)
 		e = CTL_REFUSED;
 	} else if (rc != STORE_OK && rc != STORE_NO_NODE) e = ctl_exit_of(rc, pool);
 	else e = pool_add_new(c, a, &now);
-	if (e == CTL_OK) open_tree_note_password(c, pool);
+	if (e == CTL_OK) open_tree_warn_of_password(c, pool);
 	if (e == CTL_OK && view_lacks_init(c->client))
 		out_note("warning: %s", ADVISE(INIT_LATE, 0));
 	view_fini(&now);
@@ -236,7 +236,7 @@ static enum ctl_exit pool_set_run(struct ctl *c, const struct args *a)
 				      .lose_keys = lose_keys_given(a),
 				      .wait = args_option(a, "wait") != NULL };
 	if (e == CTL_OK) e = spec_change(c, &change);
-	if (e == CTL_OK && from != NULL) open_tree_note_password(c, change.pool);
+	if (e == CTL_OK && from != NULL) open_tree_warn_of_password(c, change.pool);
 	scratch_fini(&how);
 	scratch_fini(&w.file);
 	return e;

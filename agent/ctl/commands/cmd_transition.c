@@ -9,11 +9,11 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
+#include "agent/ctl/spec/peak_warnings.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/view/peak_query.h"
-#include "agent/ctl/spec/peak_notes.h"
 #include "agent/view/status_json.h"
 #include "agent/view/status_text.h"
 #include "agent/view/view.h"
@@ -120,7 +120,7 @@ static void abort_tell_peaks(const struct ctl *c, const struct pool_view *v)
 	struct peaks peaks;
 	if (!v->state.transition->dirty || !q.from || !q.to) return;
 	peak_query(q, NULL, &peaks);
-	peak_notes(c, v->name, v->spec, &peaks);
+	peak_warnings(c, v->name, v->spec, &peaks);
 	peaks_fini(&peaks);
 }
 

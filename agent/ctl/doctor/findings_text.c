@@ -10,7 +10,7 @@ static const struct {
 	const char *verdict, *label;
 	enum out_color color;
 	const char *text; /* printed after the label in a pool's heading */
-} looks[] = {
+} styles[] = {
 	{ "in_place", "OK", COLOR_GREEN, "the keys are in place" },
 	{ "leftovers", "OK", COLOR_GREEN, "the keys are in place, except for leftovers" },
 	{ "no_ring", "OK", COLOR_GREEN, "this distribution gives Twinring no placement to check" },
@@ -27,11 +27,11 @@ static const struct {
 	{ "other_ring", "DO NOT SWITCH", COLOR_RED, "other settings find more keys" },
 };
 
-static size_t look_of(const json_t *judged)
+static size_t style_of(const json_t *judged)
 {
 	size_t i = 0;
-	while (i + 1 < sizeof(looks) / sizeof(looks[0]) &&
-	       strcmp(looks[i].verdict, out_string(judged, "verdict")) != 0)
+	while (i + 1 < sizeof(styles) / sizeof(styles[0]) &&
+	       strcmp(styles[i].verdict, out_string(judged, "verdict")) != 0)
 		i++;
 	return i;
 }
@@ -204,61 +204,63 @@ static void print_table(const json_t *servers)
 
 /* Record that the message `text` applies to `server`. Takes ownership of `text`. `notes` maps each
  * message to the names of its servers, so that each message is printed only once. */
-static void note_server(json_t *notes, json_t *text, const json_t *server)
+static void record_server(json_t *messages, json_t *text, const json_t *server)
 {
 	const char *key = json_string_value(text);
-	if (json_object_get(notes, key) == NULL) json_object_set_new(notes, key, json_array());
-	json_array_append(json_object_get(notes, key), json_object_get(server, "name"));
+	if (json_object_get(messages, key) == NULL)
+		json_object_set_new(messages, key, json_array());
+	json_array_append(json_object_get(messages, key), json_object_get(server, "name"));
 	json_decref(text);
 }
 
-static void print_notes(const json_t *servers)
+static void print_messages(const json_t *servers)
 {
-	json_t *notes = json_object(), *names = NULL;
+	json_t *messages = json_object(), *names = NULL;
 	const json_t *s = NULL, *limit = NULL;
-	const char *note = NULL;
+	const char *message = NULL;
 	size_t i = 0, k = 0;
 	json_array_foreach (servers, i, s) {
 		if (out_string(s, "error")[0] != '\0')
-			note_server(notes, json_sprintf("not sampled: %s", out_string(s, "error")),
-				    s);
+			record_server(messages,
+				      json_sprintf("not sampled: %s", out_string(s, "error")), s);
 		else if (json_is_false(json_object_get(s, "rights_known")))
-			note_server(notes,
-				    json_string("rights unknown: ACL DRYRUN is not available"), s);
+			record_server(messages,
+				      json_string("rights unknown: ACL DRYRUN is not available"),
+				      s);
 		json_array_foreach (json_object_get(s, "ruled_out"), k, limit)
-			note_server(notes,
-				    json_sprintf("rules out %s: %s", out_string(limit, "feature"),
-						 out_string(limit, "why")),
-				    s);
+			record_server(messages,
+				      json_sprintf("rules out %s: %s", out_string(limit, "feature"),
+						   out_string(limit, "why")),
+				      s);
 	}
-	json_object_foreach (notes, note, names) {
+	json_object_foreach (messages, message, names) {
 		struct scratch text = { 0 };
 		if (json_array_size(names) > 1 &&
 		    json_array_size(names) == json_array_size(servers))
 			scratch_puts(&text, SLICE("Each server"));
 		else put_names(names, &text);
-		scratch_printf(&text, ": %s", note);
+		scratch_printf(&text, ": %s", message);
 		print_line(&text);
 	}
-	json_decref(notes);
+	json_decref(messages);
 }
 
 /* --- the whole ----------------------------------------------------------------------------- */
 
 static void print_pool(const json_t *pool)
 {
-	const size_t look = look_of(pool);
+	const size_t style = style_of(pool);
 	const json_t *difference = NULL;
 	size_t i = 0;
 	out_part(COLOR_NONE, "\nPool %s: ", out_string(pool, "pool"));
-	out_part(looks[look].color, "%s", looks[look].label);
-	out_line(", %s.", looks[look].text);
+	out_part(styles[style].color, "%s", styles[style].label);
+	out_line(", %s.", styles[style].text);
 	if (out_string(pool, "error")[0] != '\0')
 		out_line("  DNS has named no servers: %s", out_string(pool, "error"));
 	print_placement(pool);
 	print_examples(pool);
 	print_table(json_object_get(pool, "servers"));
-	print_notes(json_object_get(pool, "servers"));
+	print_messages(json_object_get(pool, "servers"));
 	print_spread(pool);
 	json_array_foreach (json_object_get(pool, "differences"), i, difference) {
 		if (i == 0) out_line("  Settings that behave differently:");
@@ -279,10 +281,10 @@ static void print_unused(const json_t *names)
 
 void findings_print(const json_t *findings)
 {
-	const size_t look = look_of(findings);
+	const size_t style = style_of(findings);
 	const json_t *item = NULL;
 	size_t i = 0;
-	out_part(looks[look].color, "%s", looks[look].label);
+	out_part(styles[style].color, "%s", styles[style].label);
 	out_line(": %s.", out_string(findings, "summary"));
 	json_array_foreach (json_object_get(findings, "pools"), i, item) print_pool(item);
 	print_unused(json_object_get(findings, "unused_pools"));

@@ -81,12 +81,12 @@ static struct endpoint store_of(const struct store_layout *l, const struct dynom
 
 static json_t *replica_json(const struct store_layout *l, const struct dynomite_node *n)
 {
-	struct replica_spec copy = { store_of(l, n), rack_name(l, n) };
+	struct replica_spec instance = { store_of(l, n), rack_name(l, n) };
 	struct scratch text = { 0 };
-	replica_spec_print(&copy, &text);
+	replica_spec_print(&instance, &text);
 	json_t *json = json_stringn(text.p, text.n);
 	scratch_fini(&text);
-	free(copy.rack);
+	free(instance.rack);
 	return json;
 }
 
@@ -203,7 +203,8 @@ enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_f
 /* Make a pool that describes one rack of the storage pool `store`. The rack has one Redis of each
  * server, and `copy` selects which: 0 is the primary, and 1 or more is a replica. The caller frees
  * out->servers. */
-static void pool_of_copy(const struct pool_spec *store, uint32_t copy, struct pool_spec *out)
+static void pool_of_rack(const struct pool_spec *store, uint32_t instance_index,
+			 struct pool_spec *out)
 {
 	*out = (struct pool_spec){ .name = store->name,
 				   .protocol = store->protocol,
@@ -214,7 +215,8 @@ static void pool_of_copy(const struct pool_spec *store, uint32_t copy, struct po
 				   .server_count = store->server_count,
 				   .servers = xcalloc(store->server_count, sizeof(*out->servers)) };
 	for (uint32_t i = 0; i < store->server_count; i++) {
-		const struct replica_spec at = server_instance_at(&store->servers[i], copy);
+		const struct replica_spec at =
+		    server_instance_at(&store->servers[i], instance_index);
 		out->servers[i] = store->servers[i];
 		out->servers[i].endpoint = at.endpoint;
 		out->servers[i].replicas = (struct replica_list){ 0 };
@@ -270,7 +272,7 @@ enum ctl_exit dynomite_import_check_equal(const struct import *in)
 	if (spec == NULL) return CTL_REFUSED;
 	const uint32_t count = server_instance_count(spec->pool->servers);
 	for (uint32_t i = 0; i < count; i++) {
-		pool_of_copy(spec->pool, i, &pools[i]);
+		pool_of_rack(spec->pool, i, &pools[i]);
 		list[i] = &pools[i];
 	}
 	const bool is_equal =

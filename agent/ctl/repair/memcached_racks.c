@@ -163,12 +163,12 @@ static bool item_read(struct store_link *link, const struct server_answer *a,
 	return true;
 }
 
-static void on_look(void *ctx, const struct server_answer *a)
+static void on_check(void *ctx, const struct server_answer *a)
 {
-	const struct rack_look *look = ctx;
+	const struct rack_check *check = ctx;
 	struct stored_item item;
-	if (!item_read(look->node->link, a, &item)) return;
-	*look->state_out = (struct rack_state){
+	if (!item_read(check->node->link, a, &item)) return;
+	*check->state_out = (struct rack_state){
 		.exists = item.exists,
 		.digest = XXH3_64bits_withSeed(item.body.p, item.body.n, item.flags),
 		.bytes = item.body.n,
@@ -178,18 +178,18 @@ static void on_look(void *ctx, const struct server_answer *a)
 }
 
 /* Read the state of each key. The flag `u` keeps `mg` from bumping the item in the LRU. */
-static bool memcached_look(struct links *links, const struct rack_look *looks, size_t count,
-			   enum look_depth depth)
+static bool memcached_check_keys(struct links *links, const struct rack_check *checks, size_t count,
+				 enum check_depth depth)
 {
-	struct rack_look *own = xcalloc(count + 1, sizeof(*own));
+	struct rack_check *own = xcalloc(count + 1, sizeof(*own));
 	for (size_t i = 0; i < count; i++) {
-		own[i] = looks[i];
+		own[i] = checks[i];
 		*own[i].state_out = (struct rack_state){ 0 };
 		/* Meta commands take a binary key only in base64, and only up to a certain length.
 		 * A longer binary key cannot be read, so it counts as missing in every rack. */
 		if (own[i].key.n > MC_BASE64_KEY_MAX && !key_is_text(own[i].key)) continue;
 		ask_meta(own[i].node->link, "mg", own[i].key,
-			 depth == LOOK_CONTENTS ? "v f t c u" : "u", (struct slice){ 0 }, on_look,
+			 depth == CHECK_CONTENTS ? "v f t c u" : "u", (struct slice){ 0 }, on_check,
 			 &own[i]);
 	}
 	const bool is_good = links_wait(links);
@@ -200,7 +200,7 @@ static bool memcached_look(struct links *links, const struct rack_look *looks, s
 /* --- copying ------------------------------------------------------------------------------- */
 
 struct transfer {
-	struct repair_order *order;
+	struct key_repair *repair;
 	struct store_link *target;
 };
 
@@ -209,9 +209,9 @@ static void on_stored(void *ctx, const struct server_answer *a)
 	const struct transfer *t = ctx;
 	if (!link_got(t->target, a)) return;
 	if (slice_begins(a->bytes, SLICE("HD")) || slice_begins(a->bytes, SLICE("OK")))
-		t->order->is_done = true;
+		t->repair->is_done = true;
 	else if (slice_begins(a->bytes, SLICE("SERVER_ERROR object too large")))
-		t->order->why_not = "the target takes no item of this size";
+		t->repair->why_not = "the target takes no item of this size";
 	else if (!slice_begins(a->bytes, SLICE("NS")) && !slice_begins(a->bytes, SLICE("EX")) &&
 		 !slice_begins(a->bytes, SLICE("NF")))
 		link_refused(t->target, "ms", a->bytes);
@@ -229,26 +229,26 @@ static long long exptime_of(const struct stored_item *item)
 static void on_fetched(void *ctx, const struct server_answer *a)
 {
 	struct transfer *t = ctx;
-	const struct rack_state *there = t->order->at_target;
+	const struct rack_state *there = t->repair->at_target;
 	struct stored_item item;
 	char flags[128], condition[32] = "ME";
-	if (!item_read(t->order->source->link, a, &item)) return;
+	if (!item_read(t->repair->source->link, a, &item)) return;
 	if (!item.exists && !there->exists) return;
 	if (there->exists)
 		snprintf(condition, sizeof(condition), "C%llu", (unsigned long long)there->cas);
 	const struct slice body = item.body.n >= 2 ? item.body : SLICE("\r\n");
 	snprintf(flags, sizeof(flags), "%zu F%llu T%lld %s", body.n - 2,
 		 (unsigned long long)item.flags, exptime_of(&item), condition);
-	ask_meta(t->target, "ms", t->order->key, flags, body, on_stored, t);
+	ask_meta(t->target, "ms", t->repair->key, flags, body, on_stored, t);
 }
 
-static bool memcached_copy(struct rack_node *target, struct repair_order *orders, size_t count,
+static bool memcached_copy(struct rack_node *target, struct key_repair *repairs, size_t count,
 			   uint32_t tolerance_ms)
 {
 	(void)tolerance_ms;
 	struct transfer *transfers = xcalloc(count + 1, sizeof(*transfers));
 	for (size_t i = 0; i < count; i++) {
-		struct repair_order *o = &orders[i];
+		struct key_repair *o = &repairs[i];
 		transfers[i] = (struct transfer){ o, target->link };
 		if (o->at_target->exists && o->at_target->cas == 0)
 			o->why_not = "the target runs without cas (-C)";
@@ -261,5 +261,5 @@ static bool memcached_copy(struct rack_node *target, struct repair_order *orders
 	return is_good;
 }
 
-const struct repair_ops memcached_repair_ops = { memcached_count, memcached_list, memcached_look,
-						 memcached_copy };
+const struct repair_ops memcached_repair_ops = { memcached_count, memcached_list,
+						 memcached_check_keys, memcached_copy };

@@ -36,7 +36,7 @@ static void on_answer(void *ctx, const struct server_answer *a)
 }
 
 /* For a command whose answer matters only if it is an error. */
-static void on_ordered(void *link, const struct server_answer *a)
+static void on_write_reply(void *link, const struct server_answer *a)
 {
 	if (link_got(link, a) && resp_is_error(a->bytes)) link_refused(link, "a write", a->bytes);
 }
@@ -53,7 +53,7 @@ void redis_ask_script(struct store_link *link, const char *script, const char *c
 	resp_put_bulk(&request, SLICE("0"));
 	for (size_t i = 0; i < count; i++) resp_put_bulk(&request, slice_of(first[i]));
 	scratch_puts(&request, rest);
-	link_ask(link, SERVER_RESP, scratch_slice(&request), on_ordered, link);
+	link_ask(link, SERVER_RESP, scratch_slice(&request), on_write_reply, link);
 	scratch_fini(&request);
 }
 
@@ -113,17 +113,17 @@ static void on_exists(void *ctx, const struct server_answer *a)
 	else link_refused(r->node->link, "EXISTS", a->bytes);
 }
 
-static bool redis_look(struct links *links, const struct rack_look *looks, size_t count,
-		       enum look_depth depth)
+static bool redis_check_keys(struct links *links, const struct rack_check *checks, size_t count,
+			     enum check_depth depth)
 {
 	struct redis_reading *readings = xcalloc(count + 1, sizeof(*readings));
 	for (size_t i = 0; i < count; i++) {
 		struct redis_reading *r = &readings[i];
-		const struct slice exists[] = { SLICE("EXISTS"), looks[i].key };
-		*r = (struct redis_reading){ .node = looks[i].node,
-					     .key = looks[i].key,
-					     .state_out = looks[i].state_out };
-		if (depth == LOOK_CONTENTS) redis_value_read(r);
+		const struct slice exists[] = { SLICE("EXISTS"), checks[i].key };
+		*r = (struct redis_reading){ .node = checks[i].node,
+					     .key = checks[i].key,
+					     .state_out = checks[i].state_out };
+		if (depth == CHECK_CONTENTS) redis_value_read(r);
 		else link_ask_redis(r->node->link, exists, 2, on_exists, r);
 	}
 	const bool is_good = links_wait(links);
@@ -135,7 +135,7 @@ static bool redis_look(struct links *links, const struct rack_look *looks, size_
 
 /* One key of a transaction. */
 struct key_write {
-	struct repair_order *order;
+	struct key_repair *repair;
 	struct rack_node *target;
 	struct redis_reading reading;
 	struct rack_state seen;
@@ -150,19 +150,19 @@ static void parts_watch(struct key_write *parts, size_t count)
 {
 	struct store_link *link = parts->target->link;
 	for (struct key_write *p = parts; p < parts + count; p++) {
-		const struct slice watch[] = { SLICE("WATCH"), p->order->key };
-		link_ask_redis(link, watch, 2, on_ordered, link);
+		const struct slice watch[] = { SLICE("WATCH"), p->repair->key };
+		link_ask_redis(link, watch, 2, on_write_reply, link);
 		p->reading = (struct redis_reading){ .node = p->target,
-						     .key = p->order->key,
+						     .key = p->repair->key,
 						     .state_out = &p->seen };
-		if (!p->order->is_hasty) redis_value_read(&p->reading);
+		if (!p->repair->is_hasty) redis_value_read(&p->reading);
 	}
 }
 
 static void on_left(void *ctx, const struct server_answer *a)
 {
 	struct key_write *p = ctx;
-	struct store_link *link = p->order->source->link;
+	struct store_link *link = p->repair->source->link;
 	if (link_got(link, a) && !resp_integer(a->bytes, &p->left_ms))
 		link_refused(link, "PTTL", a->bytes);
 }
@@ -170,7 +170,7 @@ static void on_left(void *ctx, const struct server_answer *a)
 static void on_dump(void *ctx, const struct server_answer *a)
 {
 	struct key_write *p = ctx;
-	struct store_link *link = p->order->source->link;
+	struct store_link *link = p->repair->source->link;
 	if (!link_got(link, a)) return;
 	if (resp_is_error(a->bytes)) link_refused(link, "DUMP", a->bytes);
 	else if (!resp_is_nil(a->bytes)) scratch_puts(&p->dump, resp_text(a->bytes));
@@ -178,7 +178,7 @@ static void on_dump(void *ctx, const struct server_answer *a)
 
 static void part_fetch(struct key_write *p)
 {
-	const struct repair_order *o = p->order;
+	const struct key_repair *o = p->repair;
 	if (o->at_source->exists && !o->at_source->needs_dump &&
 	    (p->target->refuses_dumps || o->at_source->bytes > DUMP_BYTES_MAX)) {
 		unsigned long long name;
@@ -202,17 +202,17 @@ static void part_fetch(struct key_write *p)
 static void part_queue_staged(struct key_write *p)
 {
 	char ttl[NUMBER_CHARS];
-	const struct slice key = p->order->key;
-	if (!p->seen.exists || p->seen.digest != p->order->at_source->digest) return;
+	const struct slice key = p->repair->key;
+	if (!p->seen.exists || p->seen.digest != p->repair->at_source->digest) return;
 	const int64_t left_ms = p->seen.deadline_ms - rack_now_ms();
 	snprintf(ttl, sizeof(ttl), "%lld", (long long)(left_ms > 0 ? left_ms : 1));
 	const struct slice rename[] = { SLICE("RENAME"), slice_of(p->staged), key };
 	const struct slice expire[] = { SLICE("PEXPIRE"), key, slice_of(ttl) };
 	const struct slice persist[] = { SLICE("PERSIST"), key };
 	struct store_link *link = p->target->link;
-	link_ask_redis(link, rename, 3, on_ordered, link);
-	if (p->seen.deadline_ms != 0) link_ask_redis(link, expire, 3, on_ordered, link);
-	else link_ask_redis(link, persist, 2, on_ordered, link);
+	link_ask_redis(link, rename, 3, on_write_reply, link);
+	if (p->seen.deadline_ms != 0) link_ask_redis(link, expire, 3, on_write_reply, link);
+	else link_ask_redis(link, persist, 2, on_write_reply, link);
 	p->commands = 2;
 }
 
@@ -223,13 +223,13 @@ static void part_queue_dump(struct key_write *p)
 	char ttl[NUMBER_CHARS];
 	const int64_t left_ms = p->left_ms < INT64_MAX / 2 ? p->left_ms : INT64_MAX / 2;
 	snprintf(ttl, sizeof(ttl), "%lld", left_ms < 0 ? 0 : (long long)left_ms + 1);
-	const struct slice restore[] = { SLICE("RESTORE"), p->order->key, slice_of(ttl),
+	const struct slice restore[] = { SLICE("RESTORE"), p->repair->key, slice_of(ttl),
 					 scratch_slice(&p->dump), SLICE("REPLACE") };
-	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
-	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), p->order->key };
+	const bool is_large = p->repair->at_target->bytes > DUMP_BYTES_MAX;
+	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), p->repair->key };
 	struct store_link *link = p->target->link;
-	if (p->dump.n > 0) link_ask_redis(link, restore, 5, on_ordered, link);
-	else link_ask_redis(link, remove, 2, on_ordered, link);
+	if (p->dump.n > 0) link_ask_redis(link, restore, 5, on_write_reply, link);
+	else link_ask_redis(link, remove, 2, on_write_reply, link);
 	p->commands = 1;
 }
 
@@ -239,7 +239,7 @@ static void part_put_dump(struct key_write *p, struct scratch *words)
 {
 	char ttl[NUMBER_CHARS];
 	snprintf(ttl, sizeof(ttl), "%llu", p->left_ms < 0 ? 0 : (unsigned long long)p->left_ms + 1);
-	const struct slice own[PUT_KEY_WORDS] = { p->order->key, SLICE("*"), SLICE(""),
+	const struct slice own[PUT_KEY_WORDS] = { p->repair->key, SLICE("*"), SLICE(""),
 						  scratch_slice(&p->dump), slice_of(ttl) };
 	for (size_t i = 0; i < PUT_KEY_WORDS; i++) resp_put_bulk(words, own[i]);
 	p->is_put = true;
@@ -252,8 +252,8 @@ static void part_take_error(struct key_write *p, struct slice error)
 	if (!slice_begins(error, SLICE("ERR DUMP payload")) &&
 	    !slice_begins(error, SLICE("ERR Bad data format")))
 		link_refused(p->target->link, "a write", error);
-	else if (p->order->at_source->needs_dump)
-		p->order->why_not = "the target's Redis cannot read its dump";
+	else if (p->repair->at_source->needs_dump)
+		p->repair->why_not = "the target's Redis cannot read its dump";
 	else p->target->refuses_dumps = true;
 }
 
@@ -264,11 +264,11 @@ static bool parts_take_results(struct key_write *parts, size_t count, struct sli
 	struct resp_cursor rest;
 	if (!resp_enter(results, &rest)) return false;
 	for (struct key_write *p = parts; p < parts + count; p++) {
-		p->order->is_done = p->commands > 0;
+		p->repair->is_done = p->commands > 0;
 		for (unsigned i = 0; i < p->commands && rest.left > 0; i++) {
 			const struct slice result = resp_next(&rest);
 			if (!resp_is_error(result)) continue;
-			p->order->is_done = false;
+			p->repair->is_done = false;
 			part_take_error(p, (struct slice){ result.p + 1, result.n - 3 });
 		}
 	}
@@ -278,7 +278,7 @@ static bool parts_take_results(struct key_write *parts, size_t count, struct sli
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (!p->is_put || of_keys.n == 0) continue;
 		const struct slice result = resp_next_value(&of_keys);
-		p->order->is_done = slice_eq(result, SLICE(":1\r\n"));
+		p->repair->is_done = slice_eq(result, SLICE(":1\r\n"));
 		if (resp_text(result).n > 0) part_take_error(p, resp_text(result));
 	}
 	return true;
@@ -291,7 +291,7 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	struct kept_answer exec = { .link = link, .verb = "EXEC" };
 	struct scratch words = { 0 };
 	uint64_t put_count = 0;
-	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
+	link_ask_redis(link, &SLICE("MULTI"), 1, on_write_reply, link);
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		if (p->is_left_out) continue;
 		/* If DUMP and PTTL disagree on whether the key exists, the key was created or
@@ -309,7 +309,7 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	link_ask_redis(link, &SLICE("EXEC"), 1, on_answer, &exec);
 	for (const struct key_write *p = parts; p < parts + count; p++) {
 		const struct slice remove[] = { SLICE("DEL"), slice_of(p->staged) };
-		if (p->staged[0] != '\0') link_ask_redis(link, remove, 2, on_ordered, link);
+		if (p->staged[0] != '\0') link_ask_redis(link, remove, 2, on_write_reply, link);
 	}
 	const bool has_run =
 	    links_wait(link->set) && parts_take_results(parts, count, scratch_slice(&exec.answer));
@@ -317,19 +317,19 @@ static bool parts_commit(struct key_write *parts, size_t count)
 	return has_run;
 }
 
-static bool transaction_try(struct rack_node *target, struct repair_order *orders, size_t count,
+static bool transaction_try(struct rack_node *target, struct key_repair *repairs, size_t count,
 			    uint32_t tolerance_ms)
 {
 	struct links *links = target->link->set;
 	struct key_write *parts = xcalloc(count, sizeof(*parts));
 	for (size_t i = 0; i < count; i++)
-		parts[i] = (struct key_write){ .order = &orders[i], .target = target };
+		parts[i] = (struct key_write){ .repair = &repairs[i], .target = target };
 	parts_watch(parts, count);
 	const bool watches = links_wait(links);
 	for (struct key_write *p = parts; watches && p < parts + count; p++) {
-		p->is_left_out =
-		    !p->order->is_hasty &&
-		    rack_difference(p->order->at_target, &p->seen, tolerance_ms) != DIFFERENCE_NONE;
+		p->is_left_out = !p->repair->is_hasty &&
+				 rack_difference(p->repair->at_target, &p->seen, tolerance_ms) !=
+				     DIFFERENCE_NONE;
 		if (!p->is_left_out) part_fetch(p);
 	}
 	const bool has_run = links_wait(links) && parts_commit(parts, count);
@@ -340,12 +340,12 @@ static bool transaction_try(struct rack_node *target, struct repair_order *order
 
 /* How many of the orders fit into one transaction. A key that changes often gets a transaction of
  * its own. */
-static size_t transaction_length(const struct repair_order *orders, size_t most)
+static size_t transaction_length(const struct key_repair *repairs, size_t most)
 {
 	size_t n = 1;
-	uint64_t bytes = orders[0].at_source->bytes;
-	while (n < most && !orders[0].is_hasty && !orders[n].is_hasty &&
-	       (bytes += orders[n].at_source->bytes) <= TRANSACTION_BYTES_MAX)
+	uint64_t bytes = repairs[0].at_source->bytes;
+	while (n < most && !repairs[0].is_hasty && !repairs[n].is_hasty &&
+	       (bytes += repairs[n].at_source->bytes) <= TRANSACTION_BYTES_MAX)
 		n++;
 	return n;
 }
@@ -359,7 +359,7 @@ static void on_trial_script(void *ctx, const struct server_answer *a)
 
 /* A client's write to one watched key aborts the whole transaction. So after an abort, the next
  * transaction has half as many keys. */
-static bool redis_copy(struct rack_node *target, struct repair_order *orders, size_t count,
+static bool redis_copy(struct rack_node *target, struct key_repair *repairs, size_t count,
 		       uint32_t tolerance_ms)
 {
 	const struct slice trial[] = { SLICE("EVAL"), SLICE("return 1"), SLICE("0") };
@@ -367,12 +367,13 @@ static bool redis_copy(struct rack_node *target, struct repair_order *orders, si
 	link_ask_redis(target->link, trial, 3, on_trial_script, target);
 	for (size_t at = 0; at < count && !links_failed(target->link->set);) {
 		const size_t n =
-		    transaction_length(orders + at, most < count - at ? most : count - at);
-		const bool has_run = transaction_try(target, orders + at, n, tolerance_ms);
+		    transaction_length(repairs + at, most < count - at ? most : count - at);
+		const bool has_run = transaction_try(target, repairs + at, n, tolerance_ms);
 		if (has_run || n == 1) at += n;
 		most = has_run ? 2 * n : (n + 1) / 2;
 	}
 	return !links_failed(target->link->set);
 }
 
-const struct repair_ops redis_repair_ops = { redis_count, redis_list, redis_look, redis_copy };
+const struct repair_ops redis_repair_ops = { redis_count, redis_list, redis_check_keys,
+					     redis_copy };

@@ -4,7 +4,7 @@
  * Threads:   one; every function waits for its answers.
  * Ownership: everything is borrowed for the call.
  * Errors:    a function returns false if a connection or request has failed. An error that affects
- *            only one key is stored in its struct repair_order.
+ *            only one key is stored in its struct key_repair.
  */
 #ifndef TWINRING_AGENT_CTL_REPAIR_REPAIR_OPS_H
 #define TWINRING_AGENT_CTL_REPAIR_REPAIR_OPS_H
@@ -35,9 +35,9 @@ static inline void listing_fini(struct listing *l)
 
 typedef void (*listed_fn)(void *ctx, struct slice key);
 
-enum look_depth { LOOK_EXISTS, LOOK_CONTENTS };
+enum check_depth { CHECK_EXISTS, CHECK_CONTENTS };
 
-struct rack_look {
+struct rack_check {
 	struct rack_node *node;
 	struct slice key;
 	struct rack_state *state_out;
@@ -45,7 +45,7 @@ struct rack_look {
 
 /* An order to copy one key from `source` to a target node. If the source does not have the key, the
  * order deletes the key from the target. */
-struct repair_order {
+struct key_repair {
 	struct slice key;
 	struct rack_node *source;
 	/* The key's states at the last comparison. */
@@ -62,11 +62,11 @@ struct repair_ops {
 	bool (*count)(struct rack_node *node, uint64_t *keys_out);
 	/* Calls `fn` for about `wanted` more keys. A key may come twice. */
 	bool (*list)(struct listing *l, uint32_t wanted, listed_fn fn, void *ctx);
-	bool (*look)(struct links *links, const struct rack_look *looks, size_t count,
-		     enum look_depth depth);
+	bool (*check)(struct links *links, const struct rack_check *checks, size_t count,
+		      enum check_depth depth);
 	/* Carry out the orders. It never overwrites what a client has written to `target` after the
 	 * source was read. */
-	bool (*copy)(struct rack_node *target, struct repair_order *orders, size_t count,
+	bool (*copy)(struct rack_node *target, struct key_repair *repairs, size_t count,
 		     uint32_t tolerance_ms);
 };
 

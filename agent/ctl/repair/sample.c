@@ -22,17 +22,17 @@ static void on_listed(void *ctx, struct slice key)
 static bool sample_ask(struct racks *r, const struct repair_ops *ops, const struct sample *s,
 		       const struct rack *other)
 {
-	struct rack_look looks[SAMPLE_KEYS];
+	struct rack_check checks[SAMPLE_KEYS];
 	struct rack_state states[SAMPLE_KEYS] = { 0 };
 	for (size_t i = 0, begin = 0; i < s->count; begin = s->ends[i++]) {
 		const struct slice key = { s->bytes.p + begin, s->ends[i] - begin };
-		looks[i] = (struct rack_look){ rack_owner(other, key), key, &states[i] };
+		checks[i] = (struct rack_check){ rack_owner(other, key), key, &states[i] };
 	}
 	if (s->count == 0) return true;
-	if (!ops->look(&r->links, looks, s->count, LOOK_EXISTS)) return false;
+	if (!ops->check(&r->links, checks, s->count, CHECK_EXISTS)) return false;
 	for (size_t i = 0; i < s->count; i++) {
-		looks[i].node->sampled++;
-		looks[i].node->lacking += !states[i].exists;
+		checks[i].node->sampled++;
+		checks[i].node->lacking += !states[i].exists;
 	}
 	return true;
 }

@@ -18,11 +18,11 @@ enum {
 	WAITING_BYTES_MAX = 64 << 20,
 	SOON_US = 40000, /* the time between two checks of a key that may be changing */
 	/* a changing key counts as different if it differs in this many checks in a row */
-	DIFFERENT_LOOKS = 6,
+	DIFFERENT_CHECKS = 6,
 	/* a changing key counts as equal if it is equal in this many checks in a row */
-	EQUAL_LOOKS = 3,
-	LOOKS_MAX = 200, /* give up on a key that still changes after this many checks */
-	LOOKS_AFTER_STOP = 25,
+	EQUAL_CHECKS = 3,
+	CHECKS_MAX = 200, /* give up on a key that still changes after this many checks */
+	CHECKS_AFTER_STOP = 25,
 	/* Some listed keys need no comparison. For example, if EXISTS finds a key in an earlier
 	 * rack, the key was compared when that rack was listed. For the rate limit, this many
 	 * skipped keys count as one compared key. */
@@ -37,7 +37,7 @@ struct swept_key {
 	uint64_t due_us;	   /* the time of the next check */
 	uint64_t differs_since_us; /* 0 if the last check found the key equal */
 	uint32_t source;	   /* the rack from which the key is copied */
-	uint16_t looks, different_looks, equal_looks;
+	uint16_t checks, different_checks, equal_checks;
 	bool is_changing; /* the key has changed since differs_since_us */
 	bool is_counted;  /* the key is counted in tally.differ */
 	bool was_written, is_hasty;
@@ -119,7 +119,7 @@ static void key_wait(struct rack_sweep *s, struct swept_key *k, struct key_queue
 	s->tally->waiting++;
 }
 
-static void key_look_soon(struct rack_sweep *s, struct swept_key *k)
+static void key_check_soon(struct rack_sweep *s, struct swept_key *k)
 {
 	key_wait(s, k, &s->soon, clock_now_us() + SOON_US);
 }
@@ -195,7 +195,7 @@ static uint32_t key_odd_rack(const struct rack_sweep *s, const struct swept_key 
 
 static bool key_has_changed(const struct rack_sweep *s, const struct swept_key *k)
 {
-	for (uint32_t rack = 0; k->looks > 1 && rack < s->racks->count; rack++)
+	for (uint32_t rack = 0; k->checks > 1 && rack < s->racks->count; rack++)
 		if (rack_difference(&k->before[rack], &k->now[rack], s->plan->tolerance_ms) !=
 		    DIFFERENCE_NONE)
 			return true;
@@ -256,10 +256,10 @@ static bool key_count(struct rack_sweep *s, struct swept_key *k)
 static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	k->differs_since_us = 0;
-	k->different_looks = 0;
+	k->different_checks = 0;
 	k->is_changing = false;
-	if (has_changed && ++k->equal_looks < EQUAL_LOOKS && k->looks < LOOKS_MAX) {
-		key_look_soon(s, k);
+	if (has_changed && ++k->equal_checks < EQUAL_CHECKS && k->checks < CHECKS_MAX) {
+		key_check_soon(s, k);
 		return;
 	}
 	s->tally->repaired += k->is_counted;
@@ -272,14 +272,14 @@ static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_cha
 static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	const uint64_t now = clock_now_us(), settle_us = s->plan->settle_ms * 1000ULL;
-	k->equal_looks = 0;
-	k->different_looks++;
+	k->equal_checks = 0;
+	k->different_checks++;
 	k->is_changing |= has_changed && k->differs_since_us != 0;
 	if (k->differs_since_us == 0) k->differs_since_us = now;
 	/* If this pass has written the key, do not wait for `settle_ms`. The repair may have
 	 * overwritten a client's write, and clients must not see the wrong value for long. */
-	if (k->was_written && k->different_looks >= 2) return true;
-	if (k->different_looks < (k->is_changing ? DIFFERENT_LOOKS : 2)) key_look_soon(s, k);
+	if (k->was_written && k->different_checks >= 2) return true;
+	if (k->different_checks < (k->is_changing ? DIFFERENT_CHECKS : 2)) key_check_soon(s, k);
 	else if (now - k->differs_since_us < settle_us) key_wait(s, k, &s->later, now + settle_us);
 	else return true;
 	return false;
@@ -294,7 +294,7 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 		key_on_equal(s, k, has_changed);
 		return false;
 	}
-	if (k->looks >= LOOKS_MAX || k->why_not != NULL) {
+	if (k->checks >= CHECKS_MAX || k->why_not != NULL) {
 		/* Give up on the key. List it as an example only if it was counted as different. A
 		 * key that was never counted was equal in some checks, so it only changes often. */
 		if (k->is_counted)
@@ -314,27 +314,27 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 /* --- a batch ------------------------------------------------------------------------------- */
 
 /* Check the keys of the batch in the racks 0 to `racks` - 1. */
-static bool batch_look(struct rack_sweep *s, uint32_t racks, enum look_depth depth)
+static bool batch_check(struct rack_sweep *s, uint32_t racks, enum check_depth depth)
 {
-	struct rack_look *looks = xcalloc(s->batch_count * racks + 1, sizeof(*looks));
+	struct rack_check *checks = xcalloc(s->batch_count * racks + 1, sizeof(*checks));
 	size_t count = 0;
 	for (size_t i = 0; i < s->batch_count; i++) {
 		struct swept_key *k = s->batch[i];
 		memcpy(k->before, k->now, s->racks->count * sizeof(*k->now));
-		k->looks += depth == LOOK_CONTENTS;
+		k->checks += depth == CHECK_CONTENTS;
 		for (uint32_t rack = 0; rack < racks; rack++)
-			looks[count++] =
-			    (struct rack_look){ rack_owner(&s->racks->items[rack], k->name),
-						k->name, &k->now[rack] };
+			checks[count++] =
+			    (struct rack_check){ rack_owner(&s->racks->items[rack], k->name),
+						 k->name, &k->now[rack] };
 	}
-	const bool is_good = s->plan->ops->look(&s->racks->links, looks, count, depth);
-	free(looks);
+	const bool is_good = s->plan->ops->check(&s->racks->links, checks, count, depth);
+	free(checks);
 	return is_good;
 }
 
 static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node *target)
 {
-	struct repair_order *orders = xcalloc(s->batch_count, sizeof(*orders));
+	struct key_repair *repairs = xcalloc(s->batch_count, sizeof(*repairs));
 	struct swept_key **keys = xcalloc(s->batch_count, sizeof(struct swept_key *));
 	size_t count = 0;
 	for (size_t i = 0; i < s->batch_count; i++) {
@@ -344,24 +344,24 @@ static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node 
 			DIFFERENCE_NONE)
 			continue;
 		keys[count] = k;
-		orders[count++] = (struct repair_order){ .key = k->name,
-							 .source = rack_owner(
-							     &s->racks->items[k->source], k->name),
-							 .at_source = &k->now[k->source],
-							 .at_target = &k->now[rack],
-							 .is_hasty = k->is_hasty };
+		repairs[count++] =
+		    (struct key_repair){ .key = k->name,
+					 .source = rack_owner(&s->racks->items[k->source], k->name),
+					 .at_source = &k->now[k->source],
+					 .at_target = &k->now[rack],
+					 .is_hasty = k->is_hasty };
 	}
-	if (count > 0) s->plan->ops->copy(target, orders, count, s->plan->tolerance_ms);
+	if (count > 0) s->plan->ops->copy(target, repairs, count, s->plan->tolerance_ms);
 	for (size_t i = 0; i < count; i++) {
-		if (orders[i].why_not != NULL) keys[i]->why_not = orders[i].why_not;
-		if (!orders[i].is_done) continue;
+		if (repairs[i].why_not != NULL) keys[i]->why_not = repairs[i].why_not;
+		if (!repairs[i].is_done) continue;
 		keys[i]->was_written = true;
-		keys[i]->different_looks = 0;
+		keys[i]->different_checks = 0;
 		keys[i]->now[rack] = keys[i]->now[keys[i]->source]; /* expected at the next check */
 		s->tally->hasty += keys[i]->is_hasty;
 	}
 	free(keys);
-	free(orders);
+	free(repairs);
 }
 
 static void batch_copy(struct rack_sweep *s)
@@ -409,14 +409,14 @@ static void batch_decide(struct rack_sweep *s)
 static void batch_work(struct rack_sweep *s)
 {
 	size_t kept = 0;
-	if (!batch_look(s, s->racks->count, LOOK_CONTENTS)) return;
+	if (!batch_check(s, s->racks->count, CHECK_CONTENTS)) return;
 	for (size_t i = 0; i < s->batch_count; i++)
 		if (key_judge(s, s->batch[i])) s->batch[kept++] = s->batch[i];
 	s->batch_count = kept;
 	if (!hints_flush(s->racks)) return;
 	if (kept > 0) batch_decide(s);
 	if (s->batch_count > 0) batch_copy(s);
-	for (size_t i = 0; i < s->batch_count; i++) key_look_soon(s, s->batch[i]);
+	for (size_t i = 0; i < s->batch_count; i++) key_check_soon(s, s->batch[i]);
 	s->batch_count = 0;
 }
 
@@ -429,7 +429,7 @@ static void take_due(struct rack_sweep *s, struct key_queue *q, uint64_t now)
 		struct swept_key *k = STAILQ_FIRST(q);
 		STAILQ_REMOVE_HEAD(q, link);
 		s->tally->waiting--;
-		if (s->is_stopped && (!k->was_written || k->looks > LOOKS_AFTER_STOP))
+		if (s->is_stopped && (!k->was_written || k->checks > CHECKS_AFTER_STOP))
 			key_free(s, k);
 		else batch_add(s, k);
 	}
@@ -473,7 +473,7 @@ static void batch_read_hints(struct rack_sweep *s)
 static void drop_known(struct rack_sweep *s)
 {
 	size_t kept = 0;
-	if (s->rack == 0 || !batch_look(s, s->rack, LOOK_EXISTS)) return;
+	if (s->rack == 0 || !batch_check(s, s->rack, CHECK_EXISTS)) return;
 	for (size_t i = 0; i < s->batch_count; i++) {
 		struct swept_key *k = s->batch[i];
 		bool is_known = false;

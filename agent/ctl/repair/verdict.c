@@ -22,7 +22,7 @@ struct key_ballot {
 	/* Racks that may have missed a write, according to a report or flag from before its
 	 * holder's last restart. Such a record is no proof. */
 	uint32_t old_lacking;
-	uint32_t in_doubt; /* racks that have marked their own value as unverified */
+	uint32_t unverified; /* racks that have marked their own value as unverified */
 	/* Racks whose server holds a hint about a missed write. Reports do not count. */
 	uint32_t claimants;
 	/* Racks that seem to have lost their data, according to sampling or to an operator
@@ -85,7 +85,7 @@ static void add_hint(struct key_ballot *b, const struct key_hint *n)
 {
 	const unsigned kinds = kinds_of(n);
 	b->is_reported |= n->is_report && kinds != 0;
-	if (kinds & HINT_UNVERIFIED && n->holder == n->named) b->in_doubt |= rack_bit(n->named);
+	if (kinds & HINT_UNVERIFIED && n->holder == n->named) b->unverified |= rack_bit(n->named);
 	if (kinds & HINT_MISSED) b->missed |= rack_bit(n->named);
 	if (!n->is_report && kinds & (HINT_MISSED | HINT_OLD)) b->claimants |= rack_bit(n->holder);
 	if (n->is_report && kinds & HINT_OLD) b->old_lacking |= rack_bit(n->named);
@@ -249,7 +249,7 @@ static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_ou
 	if (why_not != NULL) return why_not;
 	/* Do not trust the winning value if all racks with that value have marked it as unverified.
 	 * For example, they may all have run an LPOP for which the client got an error. */
-	if (!(equal_to(b, *source_out) & ~b->in_doubt))
+	if (!(equal_to(b, *source_out) & ~b->unverified))
 		return "the racks that agree are all unverified";
 	if (b->missed != 0 && !is_most_of(equal_to(b, *source_out) & ~unfit, e->seen))
 		return "a rack has missed a write, and the rack with that write may have lost "

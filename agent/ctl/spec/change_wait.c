@@ -14,7 +14,7 @@
 #include "common/model/pool/replication.h"
 
 enum {
-	LOOK_MS = 1000,	   /* check at least this often, and at every change in the tree */
+	CHECK_MS = 1000,   /* check at least this often, and at every change in the tree */
 	LINE_US = 5000000, /* without a terminal, print a line this often, and at each new phase */
 	FOLLOW_US = 10000000, /* how long to wait for hosts to apply a change that is in force */
 	LEADERLESS_US = 60000000,
@@ -180,7 +180,7 @@ static bool is_done(struct waiting *w, const json_t *pool)
 
 /* Call this only during a transition. True if w->server has the same primary and replicas in the
  * ring as in the spec, and the coordinator's status report is up to date with that ring. */
-static bool has_wanted_copies(const struct waiting *w)
+static bool has_wanted_instances(const struct waiting *w)
 {
 	struct pool_views views;
 	const bool is_read =
@@ -266,7 +266,7 @@ static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 }
 
 /* Check the pool once. Sets *over_out if there is nothing more to wait for. */
-static enum ctl_exit look(struct waiting *w, bool *over_out)
+static enum ctl_exit poll_pool(struct waiting *w, bool *over_out)
 {
 	json_t *report;
 	enum ctl_exit e = report_read(w->ctl, w->pool, CLIENT_WATCH, &report);
@@ -276,7 +276,7 @@ static enum ctl_exit look(struct waiting *w, bool *over_out)
 	*over_out = e == CTL_OK;
 	if (e == CTL_OK && has_failed(w, pool)) {
 		e = CTL_FAILED;
-	} else if (e == CTL_OK && w->server != NULL && is_moving(pool) && has_wanted_copies(w)) {
+	} else if (e == CTL_OK && w->server != NULL && is_moving(pool) && has_wanted_instances(w)) {
 		close_line(w);
 	} else if (e == CTL_OK && is_done(w, pool)) {
 		e = finish(w, pool);
@@ -302,15 +302,15 @@ static enum ctl_exit wait_for(struct ctl *c, const char *pool, int64_t spec_vers
 			     .whole_us = now_us };
 	bool over = false;
 	follow_begin();
-	enum ctl_exit e = look(&w, &over);
+	enum ctl_exit e = poll_pool(&w, &over);
 	while (!over && follow_goes_on(c, e)) {
-		if (!follow_wait(c, LOOK_MS)) {
+		if (!follow_wait(c, CHECK_MS)) {
 			close_line(&w);
 			ctl_say("%s: no longer waiting; the change goes on: %s", pool,
 				ADVISE(SEE_STATUS, .pool = pool));
 			return CTL_FAILED;
 		}
-		e = look(&w, &over);
+		e = poll_pool(&w, &over);
 	}
 	return e;
 }

@@ -9,14 +9,15 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 
-enum { LOOKS_MAX = 200, ANSWER_MAX = 65536 };
+enum { CHECKS_MAX = 200, ANSWER_MAX = 65536 };
 
 static bool has_address(const struct pool_spec *pool, const struct endpoint *address)
 {
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		for (uint32_t k = 0; k < server_instance_count(&pool->servers[i]); k++) {
-			const struct replica_spec copy = server_instance_at(&pool->servers[i], k);
-			if (endpoint_equal(&copy.endpoint, address)) return true;
+			const struct replica_spec instance =
+			    server_instance_at(&pool->servers[i], k);
+			if (endpoint_equal(&instance.endpoint, address)) return true;
 		}
 	}
 	return false;
@@ -36,11 +37,11 @@ struct compared {
 static uint32_t add_new(const struct pool_spec *from, const struct server_spec *server,
 			struct compared *all, uint32_t count)
 {
-	for (uint32_t k = 0; k < server_instance_count(server) && count < LOOKS_MAX; k++) {
-		const struct replica_spec copy = server_instance_at(server, k);
-		if (!has_address(from, &copy.endpoint))
+	for (uint32_t k = 0; k < server_instance_count(server) && count < CHECKS_MAX; k++) {
+		const struct replica_spec instance = server_instance_at(server, k);
+		if (!has_address(from, &instance.endpoint))
 			all[count++] =
-			    (struct compared){ .server = server, .endpoint = copy.endpoint };
+			    (struct compared){ .server = server, .endpoint = instance.endpoint };
 	}
 	return count;
 }
@@ -49,19 +50,19 @@ static uint32_t add_new(const struct pool_spec *from, const struct server_spec *
 
 static void ask_redis(const struct pool_spec *pool, struct compared *all, uint32_t count)
 {
-	struct redis_query *looks = xcalloc(count, sizeof(*looks));
+	struct redis_query *queries = xcalloc(count, sizeof(*queries));
 	for (uint32_t i = 0; i < count; i++)
-		looks[i] = (struct redis_query){ .server = all[i].server,
-						 .endpoint = all[i].endpoint,
-						 .reads_settings = true };
-	redis_query_all(pool, looks, count);
+		queries[i] = (struct redis_query){ .server = all[i].server,
+						   .endpoint = all[i].endpoint,
+						   .reads_settings = true };
+	redis_query_all(pool, queries, count);
 	for (uint32_t i = 0; i < count; i++) {
-		all[i].settings = json_incref(looks[i].settings);
+		all[i].settings = json_incref(queries[i].settings);
 		all[i].is_cluster_node =
-		    looks[i].info != NULL && strstr(looks[i].info, "cluster_enabled:1") != NULL;
-		redis_query_fini(&looks[i]);
+		    queries[i].info != NULL && strstr(queries[i].info, "cluster_enabled:1") != NULL;
+		redis_query_fini(&queries[i]);
 	}
-	free(looks);
+	free(queries);
 }
 
 static void on_memcached_line(void *ctx, const struct server_answer *a)
@@ -145,7 +146,7 @@ void new_settings_warn(const struct pool_spec *from, const struct spec *wanted)
 	if (from == NULL || from->protocol != to->protocol) return;
 	if (pool_is_cluster(from) || pool_is_cluster(to)) return;
 	const bool is_redis = to->protocol == PROTOCOL_REDIS;
-	struct compared *all = xcalloc(LOOKS_MAX, sizeof(*all));
+	struct compared *all = xcalloc(CHECKS_MAX, sizeof(*all));
 	uint32_t old_count = 0;
 	for (; old_count < from->server_count && old_count < REDIS_SETTINGS_SAMPLES; old_count++) {
 		const struct server_spec *server = &from->servers[old_count];

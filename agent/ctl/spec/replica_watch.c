@@ -7,7 +7,7 @@
 #include "common/base/clock.h"
 #include "common/model/pool/advice.h"
 
-enum { LOOK_MS = 200, LINE_US = 5000000, GIVE_UP_US = 20000000, WHAT_MAX = 1000 };
+enum { CHECK_MS = 200, LINE_US = 5000000, GIVE_UP_US = 20000000, WHAT_MAX = 1000 };
 
 enum join_progress { IN_SYNC, SYNCING, STUCK };
 
@@ -26,15 +26,17 @@ enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *se
 static enum join_progress progress_of(const json_t *server, const char *address,
 				      char what_out[WHAT_MAX])
 {
-	const json_t *copy;
+	const json_t *instance;
 	size_t i;
 	bool is_listed = false;
-	json_array_foreach (json_object_get(server, "copies"), i, copy) {
-		const char *role = out_string(copy, "role"), *problem = out_string(copy, "problem");
-		if (address != NULL && strcmp(out_string(copy, "address"), address) != 0) continue;
+	json_array_foreach (json_object_get(server, "copies"), i, instance) {
+		const char *role = out_string(instance, "role"),
+			   *problem = out_string(instance, "problem");
+		if (address != NULL && strcmp(out_string(instance, "address"), address) != 0)
+			continue;
 		is_listed = true;
 		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0) continue;
-		snprintf(what_out, WHAT_MAX, "%s is %s%s%s", out_string(copy, "address"), role,
+		snprintf(what_out, WHAT_MAX, "%s is %s%s%s", out_string(instance, "address"), role,
 			 *problem != '\0' ? ": " : "", problem);
 		return strcmp(role, "syncing") == 0 && *problem == '\0' ? SYNCING : STUCK;
 	}
@@ -76,7 +78,7 @@ enum ctl_exit replica_watch_in_sync(struct ctl *c, const char *pool, const char 
 		if (now_us - told_us < LINE_US) continue;
 		out_note("%s: %s: waiting: %s", pool, server, what);
 		told_us = now_us;
-	} while (follow_wait(c, LOOK_MS));
+	} while (follow_wait(c, CHECK_MS));
 	ctl_say("%s: %s: no longer waiting: %s. The spec stays as it is; see: %s", pool, server,
 		what, ADVISE(SEE_SERVERS, .pool = pool));
 	return CTL_FAILED;

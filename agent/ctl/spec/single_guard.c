@@ -44,16 +44,16 @@ bool single_guard_databases(const struct pool_view *now, const struct pool_spec 
 	const struct pool_spec *ring = view_pool(now);
 	if (!single_change_removes_option(ring, wanted)) return true;
 	struct topology *primaries = primary_topology_look_up(ring, REDIS_LOOK_MS);
-	struct redis_query look = { .server = ring->servers,
-				    .endpoint = primaries->pools[0].servers[0].endpoint };
-	if (look.endpoint.host[0] != '\0') redis_query_all(ring, &look, 1);
-	if (look.info == NULL)
+	struct redis_query query = { .server = ring->servers,
+				     .endpoint = primaries->pools[0].servers[0].endpoint };
+	if (query.endpoint.host[0] != '\0') redis_query_all(ring, &query, 1);
+	if (query.info == NULL)
 		out_note("note: %s does not answer from here. The coordinator refuses this change "
 			 "unless only database 0 has keys",
 			 ring->servers[0].ring_name);
-	const bool allows = look.info == NULL ||
-			    single_change_hides_no_keys(slice_of(look.info), look.why, why_out);
-	redis_query_fini(&look);
+	const bool allows = query.info == NULL ||
+			    single_change_hides_no_keys(slice_of(query.info), query.why, why_out);
+	redis_query_fini(&query);
 	topology_free(&primaries);
 	return allows;
 }

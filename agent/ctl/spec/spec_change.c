@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "agent/change/new_addresses.h"
-#include "agent/view/older_host.h"
 #include "agent/change/reach.h"
 #include "agent/change/single_change.h"
 #include "agent/ctl/args.h"
@@ -20,7 +19,7 @@
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/neighbour_guard.h"
 #include "agent/ctl/spec/new_settings.h"
-#include "agent/ctl/spec/peak_notes.h"
+#include "agent/ctl/spec/peak_warnings.h"
 #include "agent/ctl/spec/reach_guard.h"
 #include "agent/ctl/spec/replica_guard.h"
 #include "agent/ctl/spec/replica_watch.h"
@@ -30,6 +29,7 @@
 #include "agent/ctl/spec/wrong_protocol.h"
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
+#include "agent/view/older_host.h"
 #include "agent/view/out.h"
 #include "agent/view/peak_query.h"
 #include "agent/view/status_text.h"
@@ -438,7 +438,7 @@ static void draft_tell_peaks(const struct ctl *c, struct draft *d, const struct 
 					 .is_store = d->cost.store };
 	struct peaks peaks;
 	peak_query(q, json_object_get(doc, "has_data"), &peaks);
-	peak_notes(c, d->now->name, wanted, &peaks);
+	peak_warnings(c, d->now->name, wanted, &peaks);
 	json_decref(d->peaks);
 	d->peaks = peaks_json(&peaks);
 	peaks_fini(&peaks);

@@ -8,7 +8,7 @@
 #include "common/client/unlisted_replica.h"
 #include "common/model/pool/replication.h"
 
-enum { LOOKS_MAX = 200 }; /* the most instances to query at the same time */
+enum { CHECKS_MAX = 200 }; /* the most instances to query at the same time */
 
 static bool is_coordinated(const struct pool_spec *pool, const struct server_spec *server)
 {
@@ -16,20 +16,21 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 }
 
 /* `looks` are the instances of one server. */
-static bool check_server(const struct redis_query *looks, struct err_at *why_out)
+static bool check_server(const struct redis_query *queries, struct err_at *why_out)
 {
-	const uint32_t count = server_instance_count(looks->server);
+	const uint32_t count = server_instance_count(queries->server);
 	struct listed_instance *listed = xcalloc(count, sizeof(*listed));
 	struct replica_links *links = xcalloc(count, sizeof(*links));
 	for (uint32_t i = 0; i < count; i++) {
-		listed[i].host = looks[i].endpoint.host;
-		listed[i].port = looks[i].endpoint.port;
-		if (looks[i].info == NULL) continue;
-		replica_links_read(&links[i], slice_of(looks[i].info));
-		listed[i].role = &looks[i].role;
+		listed[i].host = queries[i].endpoint.host;
+		listed[i].port = queries[i].endpoint.port;
+		if (queries[i].info == NULL) continue;
+		replica_links_read(&links[i], slice_of(queries[i].info));
+		listed[i].role = &queries[i].role;
 		listed[i].links = &links[i];
 	}
-	snprintf(why_out->where, sizeof(why_out->where), "server %.100s", looks->server->ring_name);
+	snprintf(why_out->where, sizeof(why_out->where), "server %.100s",
+		 queries->server->ring_name);
 	const bool found = unlisted_replica_find(listed, count, why_out->why, sizeof(why_out->why));
 	free(links);
 	free(listed);
@@ -37,21 +38,21 @@ static bool check_server(const struct redis_query *looks, struct err_at *why_out
 }
 
 /* Query the instances in `looks`. The instances of one server must be adjacent. */
-static bool check_servers(const struct pool_spec *pool, struct redis_query *looks, uint32_t count,
+static bool check_servers(const struct pool_spec *pool, struct redis_query *queries, uint32_t count,
 			  struct err_at *why_out)
 {
 	bool is_good = true;
-	if (count > 0) redis_query_all(pool, looks, count);
-	for (uint32_t i = 0; i < count && is_good; i += server_instance_count(looks[i].server))
-		is_good = check_server(&looks[i], why_out);
-	for (uint32_t i = 0; i < count; i++) redis_query_fini(&looks[i]);
+	if (count > 0) redis_query_all(pool, queries, count);
+	for (uint32_t i = 0; i < count && is_good; i += server_instance_count(queries[i].server))
+		is_good = check_server(&queries[i], why_out);
+	for (uint32_t i = 0; i < count; i++) redis_query_fini(&queries[i]);
 	return is_good;
 }
 
 bool unlisted_replicas_check(const struct pool_spec *from, const struct pool_spec *to,
 			     struct err_at *why_out)
 {
-	struct redis_query *looks = xcalloc(LOOKS_MAX, sizeof(*looks));
+	struct redis_query *queries = xcalloc(CHECKS_MAX, sizeof(*queries));
 	uint32_t count = 0;
 	bool is_good = true;
 	for (uint32_t i = 0; i < to->server_count && is_good; i++) {
@@ -59,16 +60,16 @@ bool unlisted_replicas_check(const struct pool_spec *from, const struct pool_spe
 		if (!is_coordinated(to, s) ||
 		    (from != NULL && is_coordinated(from, pool_spec_server(from, s->ring_name))))
 			continue;
-		if (count + server_instance_count(s) > LOOKS_MAX) {
-			is_good = check_servers(to, looks, count, why_out);
+		if (count + server_instance_count(s) > CHECKS_MAX) {
+			is_good = check_servers(to, queries, count, why_out);
 			count = 0;
 		}
 		for (uint32_t k = 0; k < server_instance_count(s); k++)
-			looks[count++] =
+			queries[count++] =
 			    (struct redis_query){ .server = s,
 						  .endpoint = server_instance_at(s, k).endpoint };
 	}
-	is_good = is_good && check_servers(to, looks, count, why_out);
-	free(looks);
+	is_good = is_good && check_servers(to, queries, count, why_out);
+	free(queries);
 	return is_good;
 }

@@ -14,8 +14,8 @@
 #include "common/proto/redis/redis_tags.h"
 
 enum {
-	LOOK_US = 250000,
-	LOOK_WITHOUT_LIMIT_US = 5000000,
+	CHECK_US = 250000,
+	CHECK_WITHOUT_LIMIT_US = 5000000,
 	RETRY_US = 5000000,
 	/* The number of keys in one request. It is small because the request itself takes memory,
 	 * and the server is nearly full. */
@@ -29,14 +29,14 @@ enum {
 /* The steps of a checkpoint, in order. */
 enum checkpoint_step {
 	STEP_NO_CHECKPOINT,
-	STEP_LIST,	/* the targets list their records */
-	STEP_COPY_KEYS, /* wait until the targets' replicas have the keys */
+	STEP_LIST,	     /* the targets list their records */
+	STEP_REPLICATE_KEYS, /* wait until the targets' replicas have the keys */
 	STEP_SAVE_TARGETS,
-	STEP_DROP,	 /* the sources delete the kept copies */
-	STEP_COPY_DROPS, /* wait until the sources' replicas have these deletes */
+	STEP_DROP,	      /* the sources delete the kept copies */
+	STEP_REPLICATE_DROPS, /* wait until the sources' replicas have these deletes */
 	STEP_SAVE_SOURCES,
-	STEP_NOTE, /* the sources store the flag that they have saved */
-	STEP_FREE, /* the targets delete the records */
+	STEP_FLAG_SAVED, /* the sources store the flag that they have saved */
+	STEP_FREE,	 /* the targets delete the records */
 };
 
 struct name_queue {
@@ -55,12 +55,12 @@ struct checkpoint_server {
 	/* How many keys have moved away from this server, according to its counter under
 	 * REDIS_ROOM_PREFIX. `given_before` is the value at the last checkpoint. */
 	int64_t given_count, given_before;
-	uint64_t looked_us;
+	uint64_t checked_us;
 	/* Both are estimates. `added_bytes` is the memory added since the last check, at
 	 * `looked_us`. `key_bytes` is the size of the last key that began to move to this
 	 * server. */
 	double added_bytes, key_bytes;
-	bool is_looking;
+	bool is_checking;
 	/* `has_work`: the current step has more requests to send. `is_asked`: a request is in
 	 * flight. */
 	bool has_work, is_asked;
@@ -72,10 +72,10 @@ struct checkpoint_server {
 struct mover_checkpoint {
 	struct mover_job *m;
 	struct mover_saving *saving;
-	struct mover_copying *copying;
+	struct mover_replicating *replicating;
 	enum checkpoint_step step;
-	bool only_notes; /* this is the short checkpoint at the start of the job */
-	bool has_failed; /* a connection has broken, or a step has failed */
+	bool only_flags_saved; /* this is the short checkpoint at the start of the job */
+	bool has_failed;       /* a connection has broken, or a step has failed */
 	size_t name_bytes;
 	/* The new id for the targets' records. Each target stores such an id, and each transfer of
 	 * a key carries the id that the sender last saw. When a checkpoint deletes records, it also
@@ -97,7 +97,7 @@ static bool is_source(const struct checkpoint_server *n)
  * Because of this promise, the target needs no record when a client creates that key. A source that
  * evicts keys cannot make this promise, because an evicted key can still be in the source's
  * snapshot, or in flight to the target. */
-static bool may_note(const struct checkpoint_server *n)
+static bool may_flag_saved(const struct checkpoint_server *n)
 {
 	const struct redis_memory *memory = &n->memory;
 	return is_source(n) && memory->is_known && !memory->evicts &&
@@ -144,7 +144,7 @@ bool mover_checkpoint_admits(struct mover_checkpoint *c, const struct mover_node
 	return true;
 }
 
-static void look_on_info(void *ctx, const struct server_answer *a)
+static void check_on_info(void *ctx, const struct server_answer *a)
 {
 	struct checkpoint_server *n = ctx;
 	if (a->why) return;
@@ -156,34 +156,34 @@ static void look_on_info(void *ctx, const struct server_answer *a)
 	n->added_bytes = fmin(n->key_bytes * n->node->incoming, allowed_bytes(n) / 2);
 }
 
-static void look_on_records(void *ctx, const struct server_answer *a)
+static void check_on_records(void *ctx, const struct server_answer *a)
 {
 	struct checkpoint_server *n = ctx;
 	int64_t count;
 	if (!a->why && resp_integer(a->bytes, &count)) n->record_count = count;
 }
 
-static void look_on_given(void *ctx, const struct server_answer *a)
+static void check_on_given(void *ctx, const struct server_answer *a)
 {
 	struct checkpoint_server *n = ctx;
 	uint64_t count;
-	n->is_looking = false;
+	n->is_checking = false;
 	if (!a->why && slice_number(resp_text(a->bytes), &count)) n->given_count = (int64_t)count;
 }
 
-static void look(struct checkpoint_server *n, uint64_t now_us)
+static void check_server(struct checkpoint_server *n, uint64_t now_us)
 {
-	const uint64_t every_us = n->memory.limit_bytes == 0		  ? LOOK_WITHOUT_LIMIT_US
+	const uint64_t every_us = n->memory.limit_bytes == 0		  ? CHECK_WITHOUT_LIMIT_US
 				  : n->added_bytes > allowed_bytes(n) / 2 ? 0
-									  : LOOK_US;
-	if (now_us < n->looked_us + every_us || n->is_looking || !n->node->run_known ||
+									  : CHECK_US;
+	if (now_us < n->checked_us + every_us || n->is_checking || !n->node->run_known ||
 	    !server_conn_up(n->node->conn))
 		return;
-	n->is_looking = true;
-	n->looked_us = now_us;
-	server_conn_command(n->node->conn, look_on_info, n, "INFO", "memory");
-	mover_ask_about(n->node, "HLEN", REDIS_MOVED_PREFIX, n->m->back, look_on_records, n);
-	mover_ask_about(n->node, "GET", REDIS_ROOM_PREFIX, false, look_on_given, n);
+	n->is_checking = true;
+	n->checked_us = now_us;
+	server_conn_command(n->node->conn, check_on_info, n, "INFO", "memory");
+	mover_ask_about(n->node, "HLEN", REDIS_MOVED_PREFIX, n->m->back, check_on_records, n);
+	mover_ask_about(n->node, "GET", REDIS_ROOM_PREFIX, false, check_on_given, n);
 }
 
 /* The memory to count for one kept copy. In a pool with hash tags, the result includes a reserve in
@@ -290,7 +290,7 @@ static void on_freed(void *ctx, const struct server_answer *a)
 	n->m->tally.checked += (uint64_t)count;
 }
 
-static void on_noted(void *ctx, const struct server_answer *a)
+static void on_flagged_saved(void *ctx, const struct server_answer *a)
 {
 	has_answer(ctx, a);
 }
@@ -328,9 +328,9 @@ static void send_more(struct checkpoint_server *n)
 		list_records(n);
 	} else if (n->chore->step == STEP_DROP) {
 		run_script(n, CHECKPOINT_DROP, take_names(n, &n->to_drop), on_dropped);
-	} else if (n->chore->step == STEP_NOTE) {
+	} else if (n->chore->step == STEP_FLAG_SAVED) {
 		n->has_work = false;
-		run_script(n, CHECKPOINT_SAVED, (struct redis_texts){ 0 }, on_noted);
+		run_script(n, CHECKPOINT_SAVED, (struct redis_texts){ 0 }, on_flagged_saved);
 	} else {
 		const struct redis_texts keys = take_names(n, &n->to_free);
 		mover_unlist_keys(n->node, keys);
@@ -364,14 +364,14 @@ static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step st
 		break;
 	case STEP_DROP: n->has_work = n->to_drop.bytes.n > 0; break;
 	case STEP_SAVE_SOURCES: {
-		const bool saves = n->chore->only_notes ? may_note(n) : is_source(n);
+		const bool saves = n->chore->only_flags_saved ? may_flag_saved(n) : is_source(n);
 		mover_saving_begin(saving, n->node, saves ? SAVING_ANEW : SAVING_NOTHING);
 		break;
 	}
-	case STEP_NOTE: n->has_work = may_note(n); break;
+	case STEP_FLAG_SAVED: n->has_work = may_flag_saved(n); break;
 	case STEP_FREE: n->has_work = n->to_free.bytes.n > 0; break;
-	case STEP_COPY_KEYS:
-	case STEP_COPY_DROPS: break;
+	case STEP_REPLICATE_KEYS:
+	case STEP_REPLICATE_DROPS: break;
 	case STEP_NO_CHECKPOINT:
 		forget_names(n);
 		/* Despite its name, mover_saving_begin() does not start a save. It only sets what
@@ -379,7 +379,7 @@ static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step st
 		 * restore SAVING_IMPORTS, which the job's final save (STAGE_SAVE) expects. */
 		mover_saving_begin(saving, n->node, SAVING_IMPORTS);
 		n->record_count = n->given_count = 0; /* unknown until the next memory check */
-		n->looked_us = 0;
+		n->checked_us = 0;
 		if (n->chore->has_failed) n->lasting_count = n->given_before = 0;
 		break;
 	}
@@ -388,7 +388,8 @@ static void node_begin_step(struct checkpoint_server *n, enum checkpoint_step st
 static void begin_step(struct mover_checkpoint *c, enum checkpoint_step step)
 {
 	c->step = step;
-	if (step == STEP_COPY_KEYS || step == STEP_COPY_DROPS) mover_copying_begin(c->copying);
+	if (step == STEP_REPLICATE_KEYS || step == STEP_REPLICATE_DROPS)
+		mover_replicating_begin(c->replicating);
 	if (step == STEP_FREE) c->records_id = clock_wall_us();
 	for (uint32_t i = 0; i < c->m->node_count; i++) node_begin_step(&c->servers[i], step);
 }
@@ -396,9 +397,9 @@ static void begin_step(struct mover_checkpoint *c, enum checkpoint_step step)
 static bool has_requests_under_way(const struct mover_checkpoint *c)
 {
 	for (const struct checkpoint_server *n = c->servers; n < c->servers + c->m->node_count; n++)
-		if (n->is_asked || n->is_looking ||
+		if (n->is_asked || n->is_checking ||
 		    mover_saving_progress(c->saving, n->node).is_asked ||
-		    mover_copying_progress(c->copying, n->node).is_asked)
+		    mover_replicating_progress(c->replicating, n->node).is_asked)
 			return true;
 	return false;
 }
@@ -407,8 +408,8 @@ static bool has_requests_under_way(const struct mover_checkpoint *c)
 static bool step_turn(struct mover_checkpoint *c, uint64_t now_us)
 {
 	bool has_work = false;
-	if (c->step == STEP_COPY_KEYS || c->step == STEP_COPY_DROPS)
-		return mover_copying_turn(c->copying, now_us) == CHORE_DONE;
+	if (c->step == STEP_REPLICATE_KEYS || c->step == STEP_REPLICATE_DROPS)
+		return mover_replicating_turn(c->replicating, now_us) == CHORE_DONE;
 	if (c->step == STEP_SAVE_TARGETS || c->step == STEP_SAVE_SOURCES)
 		return mover_saving_turn(c->saving, SAVING_EVERYWHERE, now_us) == CHORE_DONE &&
 		       mover_protection_prove(c->m);
@@ -428,20 +429,20 @@ static void begin_if_due(struct mover_checkpoint *c, uint64_t now_us)
 	bool all_up = true, has_limit = false, all_known = true;
 	for (struct checkpoint_server *n = c->servers; n < c->servers + c->m->node_count; n++) {
 		if (!n->node->conn) continue;
-		if (!n->is_looking && needs_checkpoint(n)) full = n->node;
-		else look(n, now_us);
+		if (!n->is_checking && needs_checkpoint(n)) full = n->node;
+		else check_server(n, now_us);
 		all_up &= server_conn_up(n->node->conn);
-		all_known &= n->memory.is_known || !n->is_looking;
+		all_known &= n->memory.is_known || !n->is_checking;
 		has_limit |= is_target(n) && n->memory.limit_bytes > 0;
 	}
-	const bool only_notes = c->count == 0 && has_limit;
-	if (!all_up || !all_known || now_us < c->retry_us || (!full && !only_notes)) return;
-	if (!only_notes) log_info("%s is nearly full: a checkpoint frees memory", full->name);
-	c->only_notes = only_notes;
+	const bool only_flags_saved = c->count == 0 && has_limit;
+	if (!all_up || !all_known || now_us < c->retry_us || (!full && !only_flags_saved)) return;
+	if (!only_flags_saved) log_info("%s is nearly full: a checkpoint frees memory", full->name);
+	c->only_flags_saved = only_flags_saved;
 	c->has_failed = false;
 	c->name_bytes = c->records_id = 0;
 	c->count++;
-	begin_step(c, only_notes ? STEP_COPY_DROPS : STEP_LIST);
+	begin_step(c, only_flags_saved ? STEP_REPLICATE_DROPS : STEP_LIST);
 }
 
 void mover_checkpoint_turn(struct mover_checkpoint *c, uint64_t now_us)
@@ -477,11 +478,11 @@ bool mover_checkpoint_runs(const struct mover_checkpoint *c)
 }
 
 struct mover_checkpoint *mover_checkpoint_new(struct mover_job *m, struct mover_saving *saving,
-					      struct mover_copying *copying)
+					      struct mover_replicating *replicating)
 {
 	struct mover_checkpoint *c = CHORE_NEW(struct mover_checkpoint, m);
 	c->saving = saving;
-	c->copying = copying;
+	c->replicating = replicating;
 	return c;
 }
 

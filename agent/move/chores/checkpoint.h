@@ -28,13 +28,13 @@
 #ifndef TWINRING_AGENT_MOVE_CHORES_CHECKPOINT_H
 #define TWINRING_AGENT_MOVE_CHORES_CHECKPOINT_H
 
-#include "agent/move/chores/copying.h"
+#include "agent/move/chores/replicating.h"
 #include "agent/move/chores/saving.h"
 
 struct mover_checkpoint;
 
 struct mover_checkpoint *mover_checkpoint_new(struct mover_job *m, struct mover_saving *saving,
-					      struct mover_copying *copying);
+					      struct mover_replicating *replicating);
 void mover_checkpoint_free(struct mover_checkpoint *c);
 /* Call this on each tick of the job while keys move. The call checks the servers' memory, and
  * begins or continues a checkpoint. */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/move/chores/script_notes.h"
+#include "agent/move/chores/script_markers.h"
 #include "agent/server/redis_settings.h"
 #include "common/base/log.h"
 #include "common/model/pool/replication.h"
@@ -19,10 +19,10 @@ struct node_events {
 	char name[160]; /* for the log */
 	bool has_told;	/* CONFIG GET has worked, so `flags` is valid */
 	/* Markers in the server's script cache that say which flags the mover has set. */
-	struct mover_notes notes;
+	struct mover_markers markers;
 };
 
-struct events_copy {
+struct events_instance {
 	struct node_events events;
 	struct server_conn *conn;
 	bool is_over; /* done: the instance has the flags, has refused them, or does not answer */
@@ -34,7 +34,7 @@ struct events_server {
 	struct mover_node *node;
 	struct node_events events;
 	/* For a new server with replicas: one entry for each instance; otherwise NULL. */
-	struct events_copy *events_copies;
+	struct events_instance *instances;
 };
 
 struct mover_redis_events {
@@ -103,44 +103,45 @@ static void on_given(void *ctx, const struct server_answer *a)
 	else log_notice("%s has got " REDIS_EVENTS_SETTING " \"%s\"", e->name, e->flags);
 }
 
-static void flag_note(const struct wanted_flags *wanted, char flag, char out[MOVER_NOTE_SIZE])
+static void flag_marker(const struct wanted_flags *wanted, char flag, char out[MOVER_MARKER_SIZE])
 {
-	snprintf(out, MOVER_NOTE_SIZE, "--twinring: pool %.256s gave event flag %c", wanted->pool,
+	snprintf(out, MOVER_MARKER_SIZE, "--twinring: pool %.256s gave event flag %c", wanted->pool,
 		 flag);
 }
 
 /* Find out which of the server's unwanted flags were set by the mover. For each flag that it sets,
  * the mover leaves a marker (a "note") in the script cache. Returns true once the answer is
  * known. */
-static bool are_notes_known(struct node_events *e, struct server_conn *conn,
-			    const struct wanted_flags *wanted)
+static bool are_markers_known(struct node_events *e, struct server_conn *conn,
+			      const struct wanted_flags *wanted)
 {
-	char text[MOVER_NOTE_SIZE];
-	const bool must_choose = wanted->takes_back && e->notes.digests.n == 0;
+	char text[MOVER_MARKER_SIZE];
+	const bool must_choose = wanted->takes_back && e->markers.digests.n == 0;
 	for (const char *flag = e->flags; must_choose && *flag; flag++) {
-		flag_note(wanted, *flag, text);
-		if (!strchr(wanted->flags, *flag)) mover_notes_want(&e->notes, text);
+		flag_marker(wanted, *flag, text);
+		if (!strchr(wanted->flags, *flag)) mover_markers_want(&e->markers, text);
 	}
-	return mover_notes_turn(&e->notes, conn);
+	return mover_markers_turn(&e->markers, conn);
 }
 
 /* Take the next step towards setting the flags of one Redis. Returns true once that Redis has
  * accepted or refused the flags. */
 static bool give(struct node_events *e, struct server_conn *conn, const struct wanted_flags *wanted)
 {
-	char flags[MOVER_EVENT_FLAGS_SIZE] = "", text[MOVER_NOTE_SIZE];
+	char flags[MOVER_EVENT_FLAGS_SIZE] = "", text[MOVER_MARKER_SIZE];
 	if (!is_known(e, conn)) return false;
 	if (e->step == EVENTS_GIVEN) return true;
-	if (!server_conn_up(conn) || !are_notes_known(e, conn, wanted)) return false;
+	if (!server_conn_up(conn) || !are_markers_known(e, conn, wanted)) return false;
 	for (const char *flag = e->flags; *flag; flag++) {
-		flag_note(wanted, *flag, text);
-		if (!mover_notes_have(&e->notes, text)) add_flags(flags, (struct slice){ flag, 1 });
+		flag_marker(wanted, *flag, text);
+		if (!mover_markers_have(&e->markers, text))
+			add_flags(flags, (struct slice){ flag, 1 });
 	}
 	add_flags(flags, slice_of(wanted->flags));
 	if (strcmp(flags, e->flags) == 0) return true;
 	for (const char *flag = flags; *flag; flag++) {
-		flag_note(wanted, *flag, text);
-		if (!strchr(e->flags, *flag)) mover_note_write(conn, text);
+		flag_marker(wanted, *flag, text);
+		if (!strchr(e->flags, *flag)) mover_marker_write(conn, text);
 	}
 	memcpy(e->flags, flags, sizeof(flags));
 	char request[MOVER_EVENT_FLAGS_SIZE + 48];
@@ -152,9 +153,9 @@ static bool give(struct node_events *e, struct server_conn *conn, const struct w
 
 /* --- replicas ------------------------------------------------------------------------------ */
 
-static void copy_on_down(void *ctx, const char *why)
+static void instance_on_down(void *ctx, const char *why)
 {
-	struct events_copy *c = ctx;
+	struct events_instance *c = ctx;
 	if (!c->is_over)
 		log_warn("%s may be missing the pool's " REDIS_EVENTS_SETTING ": %s",
 			 c->events.name, why);
@@ -163,12 +164,12 @@ static void copy_on_down(void *ctx, const char *why)
 
 /* Connect to all Redis instances of the server. Include the primary, because a failover may swap
  * primary and replica at any time. */
-static void connect_copies(struct events_server *n)
+static void connect_instances(struct events_server *n)
 {
-	static const struct server_conn_events conn_events = { NULL, copy_on_down };
-	n->events_copies = xcalloc(server_instance_count(n->node->spec), sizeof(*n->events_copies));
+	static const struct server_conn_events conn_events = { NULL, instance_on_down };
+	n->instances = xcalloc(server_instance_count(n->node->spec), sizeof(*n->instances));
 	for (uint32_t i = 0; i < server_instance_count(n->node->spec); i++) {
-		struct events_copy *c = &n->events_copies[i];
+		struct events_instance *c = &n->instances[i];
 		const struct server_peer peer = { .endpoint =
 						      server_instance_at(n->node->spec, i).endpoint,
 						  .protocol = PROTOCOL_REDIS,
@@ -181,13 +182,13 @@ static void connect_copies(struct events_server *n)
 	}
 }
 
-static bool copies_turn(struct events_server *n, const struct wanted_flags *wanted)
+static bool instances_turn(struct events_server *n, const struct wanted_flags *wanted)
 {
 	bool is_done = true;
 	if (server_instance_count(n->node->spec) == 1) return true;
-	if (n->events_copies == NULL) connect_copies(n);
+	if (n->instances == NULL) connect_instances(n);
 	for (uint32_t i = 0; i < server_instance_count(n->node->spec); i++) {
-		struct events_copy *c = &n->events_copies[i];
+		struct events_instance *c = &n->instances[i];
 		if (!c->is_over) c->is_over = give(&c->events, c->conn, wanted);
 		if (c->is_over) server_conn_free(&c->conn);
 		is_done &= c->is_over;
@@ -195,15 +196,15 @@ static bool copies_turn(struct events_server *n, const struct wanted_flags *want
 	return is_done;
 }
 
-static void close_copies(struct events_server *n)
+static void close_instances(struct events_server *n)
 {
-	for (uint32_t i = 0; n->events_copies != NULL && i < server_instance_count(n->node->spec);
+	for (uint32_t i = 0; n->instances != NULL && i < server_instance_count(n->node->spec);
 	     i++) {
-		server_conn_free(&n->events_copies[i].conn);
-		mover_notes_fini(&n->events_copies[i].events.notes);
+		server_conn_free(&n->instances[i].conn);
+		mover_markers_fini(&n->instances[i].events.markers);
 	}
-	mover_notes_fini(&n->events.notes);
-	free(n->events_copies);
+	mover_markers_fini(&n->events.markers);
+	free(n->instances);
 }
 
 /* --- the job ------------------------------------------------------------------------------- */
@@ -218,7 +219,7 @@ static bool target_turn(struct events_server *n, const char *flags, bool is_told
 	};
 	snprintf(n->events.name, sizeof(n->events.name), "%s", n->node->name);
 	if (!give(&n->events, n->node->conn, &wanted)) return false;
-	return (!flags[0] && n->events.step != EVENTS_GIVEN) || copies_turn(n, &wanted);
+	return (!flags[0] && n->events.step != EVENTS_GIVEN) || instances_turn(n, &wanted);
 }
 
 enum chore_result mover_redis_events_turn(struct mover_redis_events *c)
@@ -252,6 +253,6 @@ struct mover_redis_events *mover_redis_events_new(struct mover_job *m,
 
 void mover_redis_events_free(struct mover_redis_events *c)
 {
-	for (uint32_t i = 0; i < c->m->node_count; i++) close_copies(&c->servers[i]);
+	for (uint32_t i = 0; i < c->m->node_count; i++) close_instances(&c->servers[i]);
 	free(c);
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "agent/move/chores/script_notes.h"
+#include "agent/move/chores/script_markers.h"
 #include "common/base/log.h"
 #include "common/proto/redis/redis_replies.h"
 
@@ -25,7 +25,7 @@ struct functions_server {
 	struct scratch functions; /* its answer to FUNCTION LIST */
 	bool functions_known;
 	uint32_t functions_asked; /* questions without an answer */
-	struct mover_notes functions_notes;
+	struct mover_markers functions_notes;
 };
 
 struct mover_functions {
@@ -86,30 +86,30 @@ static int shown(struct slice name)
 /* --- whose library is it? ------------------------------------------------------------------ */
 
 static void given_note(const struct mover_job *m, const struct library *l,
-		       char out[MOVER_NOTE_SIZE])
+		       char out[MOVER_MARKER_SIZE])
 {
-	snprintf(out, MOVER_NOTE_SIZE, "--twinring: pool %.256s gave library %016llx",
+	snprintf(out, MOVER_MARKER_SIZE, "--twinring: pool %.256s gave library %016llx",
 		 m->pools->pools[0].name, (unsigned long long)XXH3_64bits(l->code.p, l->code.n));
 }
 
 /* Operators write this note, too: the manual has its text. */
-static void kept_note(const struct library *l, char out[MOVER_NOTE_SIZE])
+static void kept_note(const struct library *l, char out[MOVER_MARKER_SIZE])
 {
-	snprintf(out, MOVER_NOTE_SIZE, "--keep %.*s", (int)l->name.n, l->name.p);
+	snprintf(out, MOVER_MARKER_SIZE, "--keep %.*s", (int)l->name.n, l->name.p);
 }
 
 static bool is_kept(const struct functions_server *n, const struct library *l)
 {
-	char text[MOVER_NOTE_SIZE];
+	char text[MOVER_MARKER_SIZE];
 	kept_note(l, text);
-	return mover_notes_have(&n->functions_notes, text);
+	return mover_markers_have(&n->functions_notes, text);
 }
 
 static bool was_given(const struct functions_server *n, const struct library *l)
 {
-	char text[MOVER_NOTE_SIZE];
+	char text[MOVER_MARKER_SIZE];
 	given_note(n->m, l, text);
-	return mover_notes_have(&n->functions_notes, text);
+	return mover_markers_have(&n->functions_notes, text);
 }
 
 /* The first server that gives a library of this name, or NULL. */
@@ -197,7 +197,7 @@ static void fail_by_extra(struct functions_server *n, const struct library *l)
 /* `l` is at `n`, and the pool has no library of this name. */
 static void extra_check(struct functions_server *n, const struct library *l)
 {
-	char text[MOVER_NOTE_SIZE];
+	char text[MOVER_MARKER_SIZE];
 	if (is_kept(n, l)) return;
 	const bool has_other_owner = role_of(n).use == USE_SHARED || replaces_lost_server(n) ||
 				     !n->m->pools->pools[1].allow_scripts;
@@ -205,7 +205,7 @@ static void extra_check(struct functions_server *n, const struct library *l)
 		fail_by_extra(n, l);
 	} else if (role_of(n).use == USE_SHARED) {
 		kept_note(l, text); /* so that `n` never gives it to a restarted server */
-		mover_note_write(n->node->conn, text);
+		mover_marker_write(n->node->conn, text);
 	}
 }
 
@@ -240,7 +240,7 @@ static void outdated_delete(struct functions_server *n)
 static void missing_load(struct functions_server *n)
 {
 	const struct mover_functions *c = n->chore;
-	char text[MOVER_NOTE_SIZE];
+	char text[MOVER_MARKER_SIZE];
 	struct library l;
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		for (struct slice rest = libraries_of(&c->servers[i]); library_next(&rest, &l);) {
@@ -249,7 +249,7 @@ static void missing_load(struct functions_server *n)
 				continue;
 			change_ask(n, SLICE("LOAD"), l.code);
 			given_note(c->m, &l, text);
-			mover_note_write(n->node->conn, text);
+			mover_marker_write(n->node->conn, text);
 		}
 	}
 }
@@ -258,13 +258,13 @@ static void missing_load(struct functions_server *n)
 
 static void notes_want(struct functions_server *n)
 {
-	char text[MOVER_NOTE_SIZE];
+	char text[MOVER_MARKER_SIZE];
 	struct library l;
 	for (struct slice rest = libraries_of(n); library_next(&rest, &l);) {
 		given_note(n->m, &l, text);
-		mover_notes_want(&n->functions_notes, text);
+		mover_markers_want(&n->functions_notes, text);
 		kept_note(&l, text);
-		mover_notes_want(&n->functions_notes, text);
+		mover_markers_want(&n->functions_notes, text);
 	}
 }
 
@@ -275,7 +275,7 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 	if (a->why || redis_must_ask_again(a->bytes)) return;
 	struct slice text = mover_text(a->bytes);
 	scratch_clear(&n->functions);
-	mover_notes_fini(&n->functions_notes);
+	mover_markers_fini(&n->functions_notes);
 	n->functions_known = true;
 	if (text.n && text.p[0] != '-') scratch_puts(&n->functions, a->bytes);
 	else if (!memmem(text.p, text.n, "unknown command", 15))
@@ -288,7 +288,7 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 static bool is_listed(struct functions_server *n)
 {
 	if (n->functions_asked > 0 || !server_conn_up(n->node->conn)) return false;
-	if (n->functions_known) return mover_notes_turn(&n->functions_notes, n->node->conn);
+	if (n->functions_known) return mover_markers_turn(&n->functions_notes, n->node->conn);
 	n->functions_asked++;
 	server_conn_command(n->node->conn, list_on_answer, n, "FUNCTION", "LIST", "WITHCODE");
 	return false;
@@ -328,7 +328,7 @@ void mover_functions_free(struct mover_functions *c)
 {
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		scratch_fini(&c->servers[i].functions);
-		mover_notes_fini(&c->servers[i].functions_notes);
+		mover_markers_fini(&c->servers[i].functions_notes);
 	}
 	free(c);
 }

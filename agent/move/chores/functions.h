@@ -3,9 +3,9 @@
  * Otherwise FCALL would fail for these keys, or run code that clients have deleted or replaced.
  * A library that a client loads during the change reaches the servers of both rings.
  *
- * The mover deletes a library only if a note (script_notes.h) proves that the mover has loaded this
- * very code there, and if nobody else uses the server. Any other library that the pool lacks may be
- * an operator's, or one that clients have deleted. The job then fails, and says what to do.
+ * The mover deletes a library only if a note (script_markers.h) proves that the mover has loaded
+ * this very code there, and if nobody else uses the server. Any other library that the pool lacks
+ * may be an operator's, or one that clients have deleted. The job then fails, and says what to do.
  *
  * Threads, ownership: as chore.h.
  * Errors:    reported through servers/outcome.h.

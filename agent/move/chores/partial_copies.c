@@ -7,13 +7,13 @@
 #include "common/proto/redis/redis_pieces.h"
 #include "common/proto/redis/redis_tags.h"
 
-enum { LOOK_EVERY_US = 2000000 };
+enum { SCAN_EVERY_US = 2000000 };
 
 struct partial_copies_server {
 	struct mover_partial_copies *chore;
 	struct mover_job *m;
 	struct mover_node *node;
-	uint64_t look_at_us;
+	uint64_t scan_at_us;
 	bool is_busy;		       /* a request is in flight */
 	char cursor[REDIS_CURSOR_MAX]; /* where the next listing of partial copies continues */
 	struct scratch keys;	       /* the key names of the last listing, as RESP bulk strings */
@@ -81,22 +81,23 @@ static void on_list(void *ctx, const struct server_answer *a)
 	check_next(n);
 }
 
-static void look(struct partial_copies_server *n, uint64_t now_us)
+static void scan_server(struct partial_copies_server *n, uint64_t now_us)
 {
 	if (n->m->protocol != PROTOCOL_REDIS || n->m->paused || n->is_busy ||
-	    now_us < n->look_at_us || !n->node->sink || !server_conn_up(n->node->sink))
+	    now_us < n->scan_at_us || !n->node->sink || !server_conn_up(n->node->sink))
 		return;
 	const struct redis_import im = mover_import(n->m);
 	struct scratch request = { 0 };
 	n->is_busy = true;
-	n->look_at_us = now_us + LOOK_EVERY_US;
+	n->scan_at_us = now_us + SCAN_EVERY_US;
 	redis_pieces_put_list(&request, &im, slice_of(n->cursor[0] ? n->cursor : "0"));
 	mover_script_ask(n->node, n->node->sink, &request, on_list, n);
 }
 
 void mover_partial_copies_turn(struct mover_partial_copies *c, uint64_t now_us)
 {
-	for (uint32_t i = 0; i < c->m->node_count && !c->m->over; i++) look(&c->servers[i], now_us);
+	for (uint32_t i = 0; i < c->m->node_count && !c->m->over; i++)
+		scan_server(&c->servers[i], now_us);
 }
 
 struct mover_partial_copies *mover_partial_copies_new(struct mover_job *m)

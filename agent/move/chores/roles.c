@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/move/chores/script_notes.h"
+#include "agent/move/chores/script_markers.h"
 #include "common/proto/redis/redis_replies.h"
 
 struct roles_server {
@@ -13,7 +13,7 @@ struct roles_server {
 	enum set_up_role role;
 	enum server_use use; /* set only with ROLE_GETS_EXACTLY */
 	bool is_asked, knows_use;
-	struct mover_notes note;
+	struct mover_markers marker;
 };
 
 struct mover_roles {
@@ -26,17 +26,17 @@ struct mover_roles {
 
 /* The text of the note. It contains the transition's epoch (its number), which is the first part of
  * m->mark, "EPOCH.STEP". The step is left out because it changes during the transition. */
-static void note_text(const struct mover_job *m, char out[MOVER_NOTE_SIZE])
+static void marker_text(const struct mover_job *m, char out[MOVER_MARKER_SIZE])
 {
-	snprintf(out, MOVER_NOTE_SIZE, "--twinring: set up for pool %.256s in epoch %.*s",
+	snprintf(out, MOVER_MARKER_SIZE, "--twinring: set up for pool %.256s in epoch %.*s",
 		 m->pools->pools[0].name, (int)strcspn(m->mark, "."), m->mark);
 }
 
-static bool has_note(const struct roles_server *n)
+static bool has_marker(const struct roles_server *n)
 {
-	char text[MOVER_NOTE_SIZE];
-	note_text(n->m, text);
-	return mover_notes_have(&n->note, text);
+	char text[MOVER_MARKER_SIZE];
+	marker_text(n->m, text);
+	return mover_markers_have(&n->marker, text);
 }
 
 /* --- other users of a new server ----------------------------------------------------------- */
@@ -77,16 +77,16 @@ static bool is_use_known(struct roles_server *n)
 
 /* --- roles --------------------------------------------------------------------------------- */
 
-static bool are_notes_known(struct mover_roles *c)
+static bool are_markers_known(struct mover_roles *c)
 {
-	char text[MOVER_NOTE_SIZE];
+	char text[MOVER_MARKER_SIZE];
 	bool all_known = true;
-	note_text(c->m, text);
+	marker_text(c->m, text);
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct roles_server *n = &c->servers[i];
 		if (n->node->conn == NULL || n->node->lost) continue;
-		if (n->note.digests.n == 0) mover_notes_want(&n->note, text);
-		all_known &= mover_notes_turn(&n->note, n->node->conn);
+		if (n->marker.digests.n == 0) mover_markers_want(&n->marker, text);
+		all_known &= mover_markers_turn(&n->marker, n->node->conn);
 	}
 	return all_known;
 }
@@ -107,34 +107,34 @@ static enum set_up_role role_in_prepare(const struct roles_server *n)
 }
 
 /* The server's role in a job that moves keys. The two counts are of servers that have their note:
- * `old_notes` in the old ring, and `new_notes` outside it. */
-static enum set_up_role role_in_move(const struct roles_server *n, uint32_t old_notes,
-				     uint32_t new_notes)
+ * `old_markers` in the old ring, and `new_markers` outside it. */
+static enum set_up_role role_in_move(const struct roles_server *n, uint32_t old_markers,
+				     uint32_t new_markers)
 {
 	const bool is_old = n->node->names[0] != NULL,
 		   is_target = n->node->names[!n->m->back] != NULL;
 	if (n->node->conn == NULL) return ROLE_NONE;
 	if (n->node->lost) return is_target && n->node->identity[0] ? ROLE_GETS_MISSING : ROLE_NONE;
-	if (old_notes + new_notes == 0) {
+	if (old_markers + new_markers == 0) {
 		if (is_old && !is_returning(n)) return ROLE_GIVES;
 		return is_target ? ROLE_GETS_MISSING : ROLE_NONE;
 	}
-	if (has_note(n)) return is_old || old_notes == 0 ? ROLE_GIVES : ROLE_NONE;
+	if (has_marker(n)) return is_old || old_markers == 0 ? ROLE_GIVES : ROLE_NONE;
 	if (!is_target) return ROLE_NONE;
 	return is_old ? ROLE_GETS_MISSING : ROLE_GETS_EXACTLY;
 }
 
 static void choose_roles(struct mover_roles *c)
 {
-	uint32_t old_notes = 0, new_notes = 0;
+	uint32_t old_markers = 0, new_markers = 0;
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
-		if (!has_note(&c->servers[i])) continue;
-		if (c->m->nodes[i].names[0] != NULL) old_notes++;
-		else new_notes++;
+		if (!has_marker(&c->servers[i])) continue;
+		if (c->m->nodes[i].names[0] != NULL) old_markers++;
+		else new_markers++;
 	}
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		struct roles_server *n = &c->servers[i];
-		n->role = c->m->kind == MOVER_MOVE ? role_in_move(n, old_notes, new_notes)
+		n->role = c->m->kind == MOVER_MOVE ? role_in_move(n, old_markers, new_markers)
 						   : role_in_prepare(n);
 	}
 	c->are_chosen = true;
@@ -145,7 +145,7 @@ static void choose_roles(struct mover_roles *c)
 enum chore_result mover_roles_turn(struct mover_roles *c)
 {
 	if (!c->are_chosen) {
-		if (c->m->kind == MOVER_MOVE && !are_notes_known(c)) return CHORE_RUNS;
+		if (c->m->kind == MOVER_MOVE && !are_markers_known(c)) return CHORE_RUNS;
 		choose_roles(c);
 	}
 	bool all_known = true;
@@ -180,14 +180,14 @@ void mover_roles_leave_out(struct mover_roles *c, const struct mover_node *node)
 }
 
 /* Skip a server whose connection has broken: it may have restarted, and lost what it received. */
-void mover_roles_write_notes(struct mover_roles *c)
+void mover_roles_write_markers(struct mover_roles *c)
 {
-	char text[MOVER_NOTE_SIZE];
-	note_text(c->m, text);
+	char text[MOVER_MARKER_SIZE];
+	marker_text(c->m, text);
 	for (uint32_t i = 0; i < c->m->node_count; i++) {
 		const struct roles_server *n = &c->servers[i];
-		if (n->role == ROLE_NONE || n->node->has_broken || has_note(n)) continue;
-		if (server_conn_up(n->node->conn)) mover_note_write(n->node->conn, text);
+		if (n->role == ROLE_NONE || n->node->has_broken || has_marker(n)) continue;
+		if (server_conn_up(n->node->conn)) mover_marker_write(n->node->conn, text);
 	}
 }
 
@@ -201,6 +201,6 @@ struct mover_roles *mover_roles_new(struct mover_job *m, server_use_fn use_of, v
 
 void mover_roles_free(struct mover_roles *c)
 {
-	for (uint32_t i = 0; i < c->m->node_count; i++) mover_notes_fini(&c->servers[i].note);
+	for (uint32_t i = 0; i < c->m->node_count; i++) mover_markers_fini(&c->servers[i].marker);
 	free(c);
 }

@@ -5,7 +5,7 @@
  * mover several times, and each run is a "job". Before the first key moves, the old servers provide
  * the settings and libraries, and the new servers receive them. Both old and new servers then get a
  * "note": a marker which says that the server was set up for this transition. A restart erases the
- * note (script_notes.h).
+ * note (script_markers.h).
  *
  * Each job that moves keys checks the notes once. A server without its note has restarted, or was
  * replaced by a replica. If that server receives keys, it gets the settings and libraries again,
@@ -54,6 +54,6 @@ bool mover_roles_any_gets(const struct mover_roles *c);
 /* Continue without setting up this server, because it has refused a command. */
 void mover_roles_leave_out(struct mover_roles *c, const struct mover_node *node);
 /* Write the notes. Call this when the servers have received everything. */
-void mover_roles_write_notes(struct mover_roles *c);
+void mover_roles_write_markers(struct mover_roles *c);
 
 #endif

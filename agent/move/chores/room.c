@@ -5,12 +5,12 @@
 #include "common/proto/redis/redis_checkpoint.h"
 
 enum {
-	LOOK_US = 1000000,
+	CHECK_US = 1000000,
 	/* Stop only after this many checks in a row have found the server full, because a server
 	 * can be full for just a moment. The server may be in a rehash. Or a script
 	 * (bound_records.lua) may have deleted Twinring's records of moved keys to make room, and
 	 * the server is still freeing their memory. */
-	FULL_LOOKS_MAX = 4,
+	FULL_CHECKS_MAX = 4,
 };
 
 struct room_server {
@@ -18,10 +18,10 @@ struct room_server {
 	struct mover_job *m;
 	struct mover_node *node;
 	struct redis_memory memory;
-	uint64_t looked_us;
-	double added_bytes;  /* an estimate of the memory added since `looked_us` */
-	uint32_t full_looks; /* checks in a row that found the server full */
-	bool is_looking;
+	uint64_t checked_us;
+	double added_bytes;   /* an estimate of the memory added since `looked_us` */
+	uint32_t full_checks; /* checks in a row that found the server full */
+	bool is_checking;
 };
 
 struct mover_room {
@@ -33,14 +33,14 @@ struct mover_room {
 static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct room_server *n = ctx;
-	n->is_looking = false;
-	n->looked_us = clock_now_us();
+	n->is_checking = false;
+	n->checked_us = clock_now_us();
 	n->added_bytes = n->m->tally.byte_guess * n->node->incoming;
 	if (!a->why) redis_memory_read(&n->memory, a->bytes);
 	const uint64_t most = redis_memory_fill_limit(&n->memory);
 	const bool is_full = !a->why && most > 0 && n->memory.used_bytes >= most;
-	n->full_looks = is_full ? n->full_looks + 1 : 0;
-	if (n->full_looks >= FULL_LOOKS_MAX) n->chore->is_lacking = true;
+	n->full_checks = is_full ? n->full_checks + 1 : 0;
+	if (n->full_checks >= FULL_CHECKS_MAX) n->chore->is_lacking = true;
 }
 
 bool mover_room_admits(struct mover_room *c, const struct mover_node *target, size_t name_bytes)
@@ -54,13 +54,13 @@ bool mover_room_admits(struct mover_room *c, const struct mover_node *target, si
 	 * estimates. */
 	const double most = (double)redis_memory_fill_limit(&dst->memory);
 	const double room = most - (double)dst->memory.used_bytes;
-	const bool must_look = most > 0 && dst->added_bytes > room / 2;
-	const bool is_urgent = must_look && dst->full_looks == 0;
-	if (!dst->is_looking && (is_urgent || clock_now_us() >= dst->looked_us + LOOK_US)) {
-		dst->is_looking = true;
+	const bool must_check = most > 0 && dst->added_bytes > room / 2;
+	const bool is_urgent = must_check && dst->full_checks == 0;
+	if (!dst->is_checking && (is_urgent || clock_now_us() >= dst->checked_us + CHECK_US)) {
+		dst->is_checking = true;
 		server_conn_command(dst->node->conn, on_info, dst, "INFO");
 	}
-	if (must_look) return false;
+	if (must_check) return false;
 	dst->added_bytes += m->tally.byte_guess + 2.0 * (double)(REDIS_RECORD_BYTES + name_bytes);
 	return true;
 }

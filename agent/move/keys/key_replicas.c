@@ -75,13 +75,13 @@ void mover_replicas_turn(struct key_server *n)
 }
 
 void mover_replicas_await(struct mover_key *k, struct key_server *n,
-			  void (*copied)(struct mover_key *k))
+			  void (*replicated)(struct mover_key *k))
 {
 	if (n->node->rule == REPLICA_RULE_NEVER) {
-		copied(k);
+		replicated(k);
 		return;
 	}
-	k->on_copied = copied;
+	k->on_copied = replicated;
 	LIST_INSERT_HEAD(&n->copies.arrived, k, replica_link);
 	mover_send_soon(n->m);
 }

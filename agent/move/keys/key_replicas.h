@@ -24,7 +24,7 @@
 /* Wait until a replica of `n` has applied the latest write to the key, and then call `copied`. If
  * `n` has no replicas, `copied` is called at once. `n` is the key's target or source. */
 void mover_replicas_await(struct mover_key *k, struct key_server *n,
-			  void (*copied)(struct mover_key *k));
+			  void (*replicated)(struct mover_key *k));
 /* Start one wait for all keys that are queued at `n`. This is called on each tick of the job, even
  * while the job is paused, and between ticks by mover_job.send_timer. */
 void mover_replicas_turn(struct key_server *n);

@@ -67,7 +67,7 @@ uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys
 /* Feed the latency of the current PING into the rate limit, unless the server is stalled.
  * Throttling is not needed during a stall, because the server gets no new requests anyway. It would
  * only keep the job slow after the server has recovered. */
-static void note_ping(struct mover_node *n, uint64_t now_us)
+static void record_ping(struct mover_node *n, uint64_t now_us)
 {
 	const uint64_t took_us = now_us - n->latency.pinged_us;
 	const bool is_late = took_us > n->m->limits.latency_max_ms * 1000ULL;
@@ -81,7 +81,7 @@ static void ping_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_latency *l = &n->latency;
 	const uint64_t now_us = clock_now_us(), took_us = now_us - l->pinged_us;
 	if (!a->why) {
-		note_ping(n, now_us);
+		record_ping(n, now_us);
 		if (l->fastest_ping_us == 0 || took_us < l->fastest_ping_us)
 			l->fastest_ping_us = took_us;
 		l->last_ping_us[1] = l->last_ping_us[0];
@@ -95,7 +95,7 @@ static void ping(struct mover_node *n, uint64_t now_us)
 	const bool redis = n->m->protocol == PROTOCOL_REDIS;
 	n->latency.ping_at_us = now_us + PING_US;
 	if (n->latency.pinged_us) {
-		note_ping(n, now_us); /* the previous PING is unanswered; count its time so far */
+		record_ping(n, now_us); /* the previous PING is unanswered; count its time so far */
 		return;
 	}
 	n->latency.pinged_us = now_us;

@@ -120,7 +120,7 @@ uint64_t share_wait_us(const struct time_share *s)
 
 /* Other work on the server or on this host can delay a batch, but never speeds one up. So choose
  * the next size from the fastest of the last three batches. */
-void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most)
+void batch_size_record(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most)
 {
 	const uint32_t now = batch_size_get(s, most);
 	/* Ignore a batch if it had fewer keys than allowed, and took no more than BATCH_US. Much of

@@ -120,7 +120,7 @@ struct batch_size {
 
 /* Record that a batch of `keys` keys took the server `took_us`. `most` is the upper limit on a
  * batch's keys. */
-void batch_size_note(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most);
+void batch_size_record(struct batch_size *s, uint32_t keys, uint64_t took_us, uint32_t most);
 /* The number of keys for the next batch, at most `most`. */
 uint32_t batch_size_get(const struct batch_size *s, uint32_t most);
 

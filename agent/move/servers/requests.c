@@ -49,8 +49,8 @@ void mover_request_done(struct mover_batch_pace *b, uint32_t keys, uint64_t now_
 	const uint64_t *pings_us = b->node->latency.last_ping_us;
 	const uint64_t ping_us = pings_us[0] < pings_us[1] ? pings_us[0] : pings_us[1];
 	const uint64_t took_us = now_us - b->sent_us;
-	batch_size_note(&b->size, keys, took_us > ping_us ? took_us - ping_us : 0,
-			most_keys(b, now_us));
+	batch_size_record(&b->size, keys, took_us > ping_us ? took_us - ping_us : 0,
+			  most_keys(b, now_us));
 }
 
 bool mover_may_send(struct mover_node *n, uint64_t now_us)

@@ -188,7 +188,7 @@ static void report(const struct key_view *v, uint32_t named, unsigned kinds)
 	if (named != 0) warn_of(v);
 }
 
-/* If the key is not idle yet, and has had fewer than LOOKS_MAX checks, schedule the next check and
+/* If the key is not idle yet, and has had fewer than CHECKS_MAX checks, schedule the next check and
  * return true. */
 static bool checks_again(const struct key_view *v)
 {

@@ -74,8 +74,8 @@ struct checked_key {
 	uint32_t changed; /* the racks whose answer differs from their previous one */
 	uint32_t unasked; /* the racks that the last check skipped; their answer is older */
 	uint32_t source;
-	/* `looks` counts the checks so far, and `equal_looks` the consecutive checks that found all
-	 * replicas equal. `waits` counts the checks that were repeated because a rack did not
+	/* `looks` counts the checks so far, and `equal_checks` the consecutive checks that found
+	 * all replicas equal. `waits` counts the checks that were repeated because a rack did not
 	 * answer. */
 	uint8_t checks, equal_checks, waits;
 	/* The key is being copied although it may still be changing. Either it is not idle, or it

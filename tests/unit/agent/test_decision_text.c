@@ -1,8 +1,8 @@
 /* The screens read the parts of a decision, and not its words. */
 #include <check.h>
 
+#include "agent/coordinate/transition/survey_warnings.h"
 #include "agent/store/old_words.h"
-#include "agent/coordinate/transition/survey_notes.h"
 #include "agent/view/decision_text.h"
 
 static const struct {
@@ -44,11 +44,11 @@ END_TEST
 
 START_TEST(a_note_stays_whole)
 {
-	json_t *list = survey_notes_list("a; b\nc"), *text = survey_notes_text("a; b\nc");
+	json_t *list = survey_warnings_list("a; b\nc"), *text = survey_warnings_text("a; b\nc");
 	json_t *two = json_pack("[s, s]", "a; b", "c");
 	ck_assert(json_equal(list, two));
 	ck_assert_str_eq(json_string_value(text), "a; b; c");
-	ck_assert(json_is_null(survey_notes_text("")));
+	ck_assert(json_is_null(survey_warnings_text("")));
 	json_decref(json_pack("[o, o, o]", list, text, two));
 }
 END_TEST

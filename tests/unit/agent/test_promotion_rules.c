@@ -12,10 +12,10 @@
 enum { SECOND_US = 1000000 };
 
 static struct server_case c;
-static struct copy copies[3];
-static struct copy *const a = &copies[0], *const b = &copies[1], *const d = &copies[2];
+static struct instance instances[3];
+static struct instance *const a = &instances[0], *const b = &instances[1], *const d = &instances[2];
 static struct step step;
-static uint64_t order_us = 1000; /* how long an order takes */
+static uint64_t batch_us = 1000; /* how long an order takes */
 
 #define SET(field, text) snprintf(field, sizeof(field), "%s", text)
 
@@ -24,7 +24,7 @@ static void pass(uint64_t us)
 {
 	c.now_us += us;
 	for (size_t i = 0; i < 3; i++)
-		if (copies[i].is_answering) copies[i].view.asked_us = c.now_us;
+		if (instances[i].is_answering) instances[i].view.asked_us = c.now_us;
 }
 
 /* Ask for a step. A record is written, and an order counts as done; the test changes the views. */
@@ -33,13 +33,13 @@ static enum step_kind next(void)
 	pass(1000);
 	if (!rules_next(&c, &step)) return STEP_NONE;
 	if (step.kind == STEP_RECORD) c.record = step.record;
-	pass(order_us);
+	pass(batch_us);
 	if (step.kind == STEP_MARK)
 		for (size_t i = 0; i < 3; i++)
-			if (copies[i].is_answering) copies[i].view.progress++;
-	if (step.copy) rules_note_done(&c, step.kind, step.copy, step.follower);
-	if (step.copy && step.kind == STEP_CUT) {
-		struct replica_view *v = &step.copy->view;
+			if (instances[i].is_answering) instances[i].view.progress++;
+	if (step.instance) rules_on_done(&c, step.kind, step.instance, step.follower);
+	if (step.instance && step.kind == STEP_DETACH) {
+		struct replica_view *v = &step.instance->view;
 		v->role.is_replica = true;
 		v->role.is_master = v->role.is_linked = false;
 		v->master_port = 0;
@@ -47,34 +47,35 @@ static enum step_kind next(void)
 	return step.kind;
 }
 
-static void expect(enum step_kind kind, const struct copy *copy)
+static void expect(enum step_kind kind, const struct instance *instance)
 {
 	ck_assert_int_eq(next(), kind);
-	ck_assert_ptr_eq(step.copy, copy);
+	ck_assert_ptr_eq(step.instance, instance);
 }
 
-static void silence(struct copy *copy)
+static void silence(struct instance *instance)
 {
-	copy->is_answering = false;
-	copy->failing_us = c.now_us;
+	instance->is_answering = false;
+	instance->failing_us = c.now_us;
 }
 
-static void make_copy(struct copy *copy, const char *name)
+static void make_instance(struct instance *instance, const char *name)
 {
-	*copy =
-	    (struct copy){ .port = 1, .is_listed = true, .is_tried = true, .is_answering = true };
-	struct replica_view *v = &copy->view;
-	copy->was_heard = true;
-	SET(copy->host, name);
-	snprintf(copy->address, sizeof(copy->address), "%s:1", name);
+	*instance = (struct instance){
+		.port = 1, .is_listed = true, .is_tried = true, .is_answering = true
+	};
+	struct replica_view *v = &instance->view;
+	instance->was_heard = true;
+	SET(instance->host, name);
+	snprintf(instance->address, sizeof(instance->address), "%s:1", name);
 	SET(v->role.process, name);
 	SET(v->role.history, "history");
 	SET(v->master_host, "a");
 	v->master_port = 1;
 	v->role.offset = v->applied_offset = 100;
 	v->has_backlog = true;
-	v->role.is_master = copy == a;
-	v->role.is_replica = v->role.is_linked = copy != a;
+	v->role.is_master = instance == a;
+	v->role.is_replica = v->role.is_linked = instance != a;
 	v->has_label = v->has_copies = v->knows_keys = true;
 	v->label = (struct label){
 		.cluster = "c", .pool = "p", .server = "s0", .term = 1, .process = "a"
@@ -86,7 +87,7 @@ static void make_copy(struct copy *copy, const char *name)
 	v->copies = 2;
 	v->min_replicas = 1;
 	v->max_lag_s = REPLICA_LAG_MAX_S;
-	c.copies[c.copy_count++] = copy;
+	c.instances[c.instance_count++] = instance;
 }
 
 /* a is the primary; b and d follow it, and are in step. */
@@ -111,9 +112,9 @@ static void set_up(void)
 					      .traits = { .version = 7000, .persists = true },
 					      .cutoff = { 1, 0 } },
 				  .now_us = SECOND_US };
-	make_copy(a, "a");
-	make_copy(b, "b");
-	make_copy(d, "d");
+	make_instance(a, "a");
+	make_instance(b, "b");
+	make_instance(d, "d");
 	SET(a->view.users[0], "b");
 	SET(a->view.users[1], "d");
 	a->view.user_count = a->view.acking_count = 2;
@@ -129,22 +130,22 @@ static void fail_primary(void)
 	pass(2 * SECOND_US);
 }
 
-static void expect_promotion(const struct copy *copy)
+static void expect_promotion(const struct instance *instance)
 {
 	expect(STEP_RECORD, NULL);
 	ck_assert(step.is_promotion);
 	ck_assert(c.record.alone == (c.record.follower_count == 0));
-	ck_assert_str_eq(c.record.primary.address, copy->address);
+	ck_assert_str_eq(c.record.primary.address, instance->address);
 	ck_assert_uint_eq(c.record.term, 2);
 }
 
-START_TEST(test_all_followers_are_cut_before_the_furthest_is_chosen)
+START_TEST(test_all_followers_are_detached_before_the_furthest_is_chosen)
 {
 	fail_primary();
 	b->view.role.offset = 150;
 	expect(STEP_RECORD, NULL);
-	expect(STEP_CUT, b);
-	expect(STEP_CUT, d);
+	expect(STEP_DETACH, b);
+	expect(STEP_DETACH, d);
 	d->view.role.offset = 200; /* it went on until it was cut */
 	d->view.progress++;
 	expect_promotion(d);
@@ -170,9 +171,9 @@ START_TEST(test_an_offset_of_another_history_does_not_count)
 END_TEST
 
 /* The application has deleted our keys, and the instance has applied that and later writes. */
-static void wipe(struct copy *copy, uint64_t offset)
+static void wipe(struct instance *instance, uint64_t offset)
 {
-	struct replica_view *v = &copy->view;
+	struct replica_view *v = &instance->view;
 	v->has_label = v->has_copies = v->has_progress_key = false;
 	v->label = (struct label){ 0 };
 	v->progress = v->copies = 0;
@@ -270,11 +271,11 @@ START_TEST(test_nobody_is_promoted_if_writes_could_be_lost)
 }
 END_TEST
 
-START_TEST(test_followers_that_were_cut_in_vain_follow_again)
+START_TEST(test_followers_that_were_detached_in_vain_follow_again)
 {
 	fail_primary();
 	expect(STEP_RECORD, NULL);
-	expect(STEP_CUT, b);
+	expect(STEP_DETACH, b);
 	a->is_answering = true;
 	a->failing_us = 0;
 	expect(STEP_MARK, a);
@@ -361,7 +362,7 @@ START_TEST(test_passwords_change_every_minute)
 }
 END_TEST
 
-START_TEST(test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer)
+START_TEST(test_an_unverified_primary_is_left_as_it_is_until_all_instances_answer)
 {
 	c.record.is_unverified = true;
 	silence(b);
@@ -387,12 +388,12 @@ START_TEST(test_a_planned_promotion)
 		pass(SECOND_US);
 	} else {
 		b->view.role.offset = 200;
-		if (_i == 2) order_us = 2 * SECOND_US;
-		expect(STEP_CUT, a);
-		order_us = 1000;
+		if (_i == 2) batch_us = 2 * SECOND_US;
+		expect(STEP_DETACH, a);
+		batch_us = 1000;
 		if (_i == 2) a->view.role.offset = 300;
-		expect(STEP_CUT, b);
-		expect(STEP_CUT, d);
+		expect(STEP_DETACH, b);
+		expect(STEP_DETACH, d);
 	}
 	if (_i == 0) {
 		expect_promotion(b);
@@ -408,7 +409,7 @@ START_TEST(test_a_planned_promotion)
 }
 END_TEST
 
-START_TEST(test_only_a_copy_of_this_server_may_join_with_keys)
+START_TEST(test_only_an_instance_of_this_server_may_join_with_keys)
 {
 	char why[REPORT_WHY_SIZE];
 	b->view.role.is_replica = false;
@@ -426,26 +427,26 @@ START_TEST(test_only_a_copy_of_this_server_may_join_with_keys)
 END_TEST
 
 /* Take steps until none is left. True if one of them was `kind`, for `copy`. */
-static bool comes(enum step_kind kind, const struct copy *copy)
+static bool comes(enum step_kind kind, const struct instance *instance)
 {
 	for (int i = 0; i < 20 && next() != STEP_NONE; i++) {
 		if (step.kind == STEP_REVOKE) a->view.user_count = 0;
-		if (step.kind == kind && step.copy == copy) return true;
+		if (step.kind == kind && step.instance == instance) return true;
 	}
 	return false;
 }
 
-static void restart(struct copy *copy, int batches)
+static void restart(struct instance *instance, int batches)
 {
-	struct replica_view *v = &copy->view;
-	snprintf(v->role.process, sizeof(v->role.process), "%.20s2", copy->host);
-	snprintf(v->role.history, sizeof(v->role.history), "%.20s2", copy->host);
+	struct replica_view *v = &instance->view;
+	snprintf(v->role.process, sizeof(v->role.process), "%.20s2", instance->host);
+	snprintf(v->role.history, sizeof(v->role.history), "%.20s2", instance->host);
 	v->role.offset = 0;
 	v->role.is_master = true;
 	v->role.is_replica = v->role.is_linked = false;
 	v->progress += (uint64_t)batches;
-	copy->is_answering = true;
-	copy->failing_us = 0;
+	instance->is_answering = true;
+	instance->failing_us = 0;
 }
 
 /* All three have restarted. b has the first number of batches more than a. */
@@ -458,7 +459,7 @@ static const struct {
 	{ -1, true, "a2" },  { 0, true, NULL },	 { 1, true, "b2" },
 };
 
-START_TEST(test_after_a_restart_the_copy_with_the_most_goes_on)
+START_TEST(test_after_a_restart_the_instance_with_the_most_goes_on)
 {
 	c.record.has_uncounted_writes = restarts[_i].is_uncounted;
 	restart(a, 0);
@@ -475,7 +476,7 @@ START_TEST(test_after_a_restart_the_copy_with_the_most_goes_on)
 	ck_assert_uint_eq(c.record.intact_since, 2);
 	/* d comes back with files that were not known. */
 	char why[REPORT_WHY_SIZE];
-	struct copy *leader = case_primary(&c);
+	struct instance *leader = case_primary(&c);
 	leader->view.label.term = 2;
 	ck_assert(admission_may_join(&c, leader, d, why));
 	d->view.progress = leader->view.progress + 1;
@@ -500,7 +501,7 @@ START_TEST(test_the_replica_with_the_most_does_not_always_lead)
 }
 END_TEST
 
-START_TEST(test_no_advice_passes_over_a_copy_with_more_that_forbids_a_command)
+START_TEST(test_no_advice_passes_over_an_instance_with_more_that_forbids_a_command)
 {
 	restart(a, 0);
 	restart(b, 1);
@@ -512,13 +513,13 @@ START_TEST(test_no_advice_passes_over_a_copy_with_more_that_forbids_a_command)
 }
 END_TEST
 
-START_TEST(test_in_a_tie_a_copy_that_has_not_restarted_leads)
+START_TEST(test_in_a_tie_an_instance_that_has_not_restarted_leads)
 {
 	c.record.alone = true;
 	restart(a, 0);
 	restart(b, 0);
 	expect(STEP_RECORD, NULL);
-	expect(STEP_CUT, d);
+	expect(STEP_DETACH, d);
 	expect_promotion(d);
 	ck_assert_uint_eq(c.record.intact_since, 2);
 }
@@ -584,13 +585,13 @@ START_TEST(test_silent_followers_keep_their_proof_if_two_copies_are_needed)
 }
 END_TEST
 
-START_TEST(test_a_restarted_primary_compares_again_when_the_replicas_are_cut)
+START_TEST(test_a_restarted_primary_compares_again_when_the_replicas_are_detached)
 {
 	c.record.alone = true;
 	c.settings.is_automatic = false;
 	restart(a, 0);
 	expect(STEP_RECORD, NULL);
-	expect(STEP_CUT, b);
+	expect(STEP_DETACH, b);
 	b->view.progress++; /* it had stalled, with this write in its socket */
 	ck_assert_int_eq(next(), STEP_NONE);
 	ck_assert(c.needs_operator);
@@ -644,7 +645,7 @@ START_TEST(test_an_unfit_follower_loses_its_user)
 }
 END_TEST
 
-START_TEST(test_a_damaged_copy_needs_a_full_copy_also_after_a_restart)
+START_TEST(test_a_damaged_instance_needs_a_full_sync_also_after_a_restart)
 {
 	b->view.skipped_count = 1;
 	ck_assert(comes(STEP_REVOKE, a));
@@ -668,7 +669,7 @@ START_TEST(test_a_loading_follower_is_held_and_not_waited_for)
 	ck_assert_int_eq(primary_record_follower(&c.record, "d:1")->state, FOLLOWER_HELD);
 	fail_primary();
 	expect(STEP_RECORD, NULL);
-	expect(STEP_CUT, b);
+	expect(STEP_DETACH, b);
 	expect_promotion(b);
 }
 END_TEST
@@ -682,8 +683,8 @@ START_TEST(test_a_joining_follower_confirms_the_writes_in_its_snapshot)
 	d->view.progress++;
 	fail_primary();
 	expect(STEP_RECORD, NULL);
-	expect(STEP_CUT, b);
-	expect(STEP_CUT, d);
+	expect(STEP_DETACH, b);
+	expect(STEP_DETACH, d);
 	expect_promotion(_i ? d : b);
 }
 END_TEST
@@ -693,7 +694,7 @@ START_TEST(test_a_held_follower_gets_a_password_only_after_the_record_has_change
 	c.record.followers[1].state = FOLLOWER_HELD;
 	d->view.role.is_linked = false;
 	d->view.role.is_syncing = true;
-	d->notes.joined_us = 0;
+	d->memory.joined_us = 0;
 	ck_assert_int_eq(next(), STEP_NONE);
 	d->view.role.is_syncing = false;
 	expect(STEP_RECORD, NULL);
@@ -704,7 +705,7 @@ START_TEST(test_a_held_follower_gets_a_password_only_after_the_record_has_change
 }
 END_TEST
 
-START_TEST(test_a_silent_follower_in_a_full_copy_keeps_its_connection)
+START_TEST(test_a_silent_follower_in_a_full_sync_keeps_its_connection)
 {
 	a->view.replicas[0] = (struct replica_client){ .process = "d", .is_in_full_sync = _i };
 	a->view.replica_count = 1;
@@ -714,7 +715,7 @@ START_TEST(test_a_silent_follower_in_a_full_copy_keeps_its_connection)
 }
 END_TEST
 
-START_TEST(test_full_copies_that_fail_come_to_an_end)
+START_TEST(test_full_syncs_that_fail_come_to_an_end)
 {
 	a->view.replicas[0] = (struct replica_client){ .process = "b" };
 	a->view.replica_count = 1;
@@ -752,10 +753,10 @@ START_TEST(test_a_primary_with_a_broken_disk_is_replaced)
 	expect(STEP_RECORD, NULL);
 	if (_i == 0) {
 		expect(STEP_PAUSE, a);
-		expect(STEP_CUT, a);
+		expect(STEP_DETACH, a);
 	}
-	expect(STEP_CUT, b);
-	expect(STEP_CUT, d);
+	expect(STEP_DETACH, b);
+	expect(STEP_DETACH, d);
 	expect_promotion(b);
 }
 END_TEST
@@ -786,7 +787,7 @@ START_TEST(test_only_the_old_primary_follows_while_it_has_clients)
 	for (int i = 0; i < 1000; i++) {
 		pass(1000);
 		if (next() != STEP_FOLLOW) continue;
-		if (step.copy == d) break;
+		if (step.instance == d) break;
 		old_us = c.now_us;
 		SET(a->view.master_host, "b");
 		a->view.master_port = 1;
@@ -794,7 +795,7 @@ START_TEST(test_only_the_old_primary_follows_while_it_has_clients)
 		SET(b->view.users[0], "a");
 		b->view.user_count = 1;
 	}
-	ck_assert_ptr_eq(step.copy, d);
+	ck_assert_ptr_eq(step.instance, d);
 	ck_assert_uint_ne(old_us, 0);
 	ck_assert_uint_eq(c.dismiss_us, 0);
 }
@@ -849,7 +850,7 @@ START_TEST(test_a_follower_that_has_never_connected_blocks_no_promotion)
 }
 END_TEST
 
-START_TEST(test_an_old_primary_is_cut_also_while_the_new_one_is_away)
+START_TEST(test_an_old_primary_is_detached_also_while_the_new_one_is_away)
 {
 	fail_primary();
 	for (int i = 0; i < 3; i++) next();
@@ -857,7 +858,7 @@ START_TEST(test_an_old_primary_is_cut_also_while_the_new_one_is_away)
 	silence(b);
 	a->is_answering = true;
 	a->failing_us = 0;
-	expect(STEP_CUT, a);
+	expect(STEP_DETACH, a);
 }
 END_TEST
 
@@ -893,7 +894,7 @@ START_TEST(test_a_primary_without_acknowledgements_spares_them_too)
 }
 END_TEST
 
-START_TEST(test_the_agents_own_writes_of_a_ring_change_raise_no_doubt)
+START_TEST(test_the_agents_own_writes_of_a_ring_change_are_not_suspect)
 {
 	for (int i = 0; i < 5; i++) {
 		c.settings.moves_keys = i < 2;
@@ -911,7 +912,7 @@ START_TEST(test_writers_that_do_not_count_are_recorded)
 	a->view.change_count++;
 	ck_assert_int_eq(next(), STEP_NONE);
 	ck_assert(counting_is_due(&c));
-	counting_note_sent(&c);
+	counting_on_sent(&c);
 	a->view.change_count++;
 	a->view.progress++;
 	ck_assert_int_eq(next(), STEP_NONE);
@@ -928,7 +929,7 @@ int main(void)
 	Suite *s = suite_create("promotion rules");
 	TCase *tc = tcase_create("steps");
 	tcase_add_checked_fixture(tc, set_up, NULL);
-	tcase_add_test(tc, test_all_followers_are_cut_before_the_furthest_is_chosen);
+	tcase_add_test(tc, test_all_followers_are_detached_before_the_furthest_is_chosen);
 	tcase_add_test(tc, test_an_offset_of_another_history_does_not_count);
 	tcase_add_loop_test(tc, test_a_follower_without_a_label_wins_by_its_offset, 0, 3);
 	tcase_add_test(tc, test_a_follower_that_has_its_label_again_wins_by_its_offset);
@@ -937,7 +938,7 @@ int main(void)
 			    0, 2);
 	tcase_add_loop_test(tc, test_a_former_primary_without_a_label_joins, 0, 4);
 	tcase_add_loop_test(tc, test_nobody_is_promoted_if_writes_could_be_lost, 0, 4);
-	tcase_add_test(tc, test_followers_that_were_cut_in_vain_follow_again);
+	tcase_add_test(tc, test_followers_that_were_detached_in_vain_follow_again);
 	tcase_add_test(tc, test_a_follower_leaves_when_another_one_has_all);
 	tcase_add_test(tc, test_alone_is_set_before_one_copy_and_cleared_after_two);
 	tcase_add_test(tc, test_an_unknown_replica_may_have_confirmed_writes);
@@ -948,13 +949,13 @@ int main(void)
 	tcase_add_loop_test(tc, test_a_primary_that_only_the_coordinator_reaches_is_replaced, 0, 3);
 	tcase_add_loop_test(tc, test_an_older_version_follows_unless_that_would_empty_it, 0, 3);
 	tcase_add_test(tc, test_a_replica_that_needs_more_room_than_it_has_is_unfit);
-	tcase_add_test(tc, test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer);
+	tcase_add_test(tc, test_an_unverified_primary_is_left_as_it_is_until_all_instances_answer);
 	tcase_add_loop_test(tc, test_a_planned_promotion, 0, 3);
-	tcase_add_test(tc, test_only_a_copy_of_this_server_may_join_with_keys);
-	tcase_add_loop_test(tc, test_after_a_restart_the_copy_with_the_most_goes_on, 0, 6);
+	tcase_add_test(tc, test_only_an_instance_of_this_server_may_join_with_keys);
+	tcase_add_loop_test(tc, test_after_a_restart_the_instance_with_the_most_goes_on, 0, 6);
 	tcase_add_loop_test(tc, test_the_replica_with_the_most_does_not_always_lead, 0, 6);
-	tcase_add_test(tc, test_no_advice_passes_over_a_copy_with_more_that_forbids_a_command);
-	tcase_add_test(tc, test_in_a_tie_a_copy_that_has_not_restarted_leads);
+	tcase_add_test(tc, test_no_advice_passes_over_an_instance_with_more_that_forbids_a_command);
+	tcase_add_test(tc, test_in_a_tie_an_instance_that_has_not_restarted_leads);
 	tcase_add_loop_test(tc, test_a_busy_primary_gets_more_time, 0, 4);
 	tcase_add_loop_test(tc, test_a_useless_follower_stays_until_writes_wait_again, 0, 2);
 	tcase_add_loop_test(tc, test_silent_followers_keep_their_proof_if_two_copies_are_needed, 0,
@@ -962,10 +963,10 @@ int main(void)
 	tcase_add_test(tc, test_a_follower_that_has_lost_its_data_is_no_proof);
 	tcase_add_loop_test(tc, test_an_unfit_follower_is_not_promoted, 0, 6);
 	tcase_add_loop_test(tc, test_an_unfit_follower_loses_its_user, 0, 6);
-	tcase_add_test(tc, test_a_damaged_copy_needs_a_full_copy_also_after_a_restart);
+	tcase_add_test(tc, test_a_damaged_instance_needs_a_full_sync_also_after_a_restart);
 	tcase_add_test(tc, test_a_loading_follower_is_held_and_not_waited_for);
-	tcase_add_loop_test(tc, test_a_silent_follower_in_a_full_copy_keeps_its_connection, 0, 2);
-	tcase_add_test(tc, test_full_copies_that_fail_come_to_an_end);
+	tcase_add_loop_test(tc, test_a_silent_follower_in_a_full_sync_keeps_its_connection, 0, 2);
+	tcase_add_test(tc, test_full_syncs_that_fail_come_to_an_end);
 	tcase_add_loop_test(tc, test_a_promotion_that_fails_goes_on_to_the_next_replica, 0, 2);
 	tcase_add_test(tc, test_a_port_that_refuses_is_a_failure_at_once);
 	tcase_add_loop_test(tc, test_standing_votes_spare_a_new_coordinator_its_probes, 0, 4);
@@ -974,10 +975,10 @@ int main(void)
 	tcase_add_loop_test(tc, test_a_joining_follower_confirms_the_writes_in_its_snapshot, 0, 2);
 	tcase_add_test(tc, test_a_held_follower_gets_a_password_only_after_the_record_has_changed);
 	tcase_add_loop_test(tc, test_a_primary_with_a_broken_disk_is_replaced, 0, 2);
-	tcase_add_test(tc, test_a_restarted_primary_compares_again_when_the_replicas_are_cut);
-	tcase_add_test(tc, test_the_agents_own_writes_of_a_ring_change_raise_no_doubt);
+	tcase_add_test(tc, test_a_restarted_primary_compares_again_when_the_replicas_are_detached);
+	tcase_add_test(tc, test_the_agents_own_writes_of_a_ring_change_are_not_suspect);
 	tcase_add_test(tc, test_a_stall_of_the_primary_is_no_lag_of_its_followers);
-	tcase_add_test(tc, test_an_old_primary_is_cut_also_while_the_new_one_is_away);
+	tcase_add_test(tc, test_an_old_primary_is_detached_also_while_the_new_one_is_away);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);

@@ -1,5 +1,5 @@
-/* orders.c - turns a step into Redis commands. orders.h defines the terms. */
-#include "agent/promote/orders.h"
+/* step_commands.c - turns a step into Redis commands. step_commands.h defines the terms. */
+#include "agent/promote/step_commands.h"
 
 #include <stdio.h>
 
@@ -83,7 +83,7 @@ static void delete_saved_user(const char *user, struct batch *b)
 }
 
 static void write_guard(const struct server_case *c, const struct replica_view *v,
-			const struct order_details *d, struct batch *b)
+			const struct command_details *d, struct batch *b)
 {
 	char id[NUMBER_SIZE];
 	sync_rights_take(d->user_rules, d->own_user, b);
@@ -103,7 +103,7 @@ static const char *counter_start(const struct server_case *c, uint64_t wall_us,
 	return number(start, out);
 }
 
-void orders_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out)
+void step_commands_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out)
 {
 	char n[NUMBER_SIZE];
 	batch_add(out, "EVAL", lua_primary_count, "1", REDIS_PROGRESS_KEY,
@@ -111,9 +111,9 @@ void orders_write_count(const struct server_case *c, uint64_t wall_us, struct ba
 }
 
 static void write_mark(const struct server_case *c, const struct step *step,
-		       const struct order_details *d, struct batch *b)
+		       const struct command_details *d, struct batch *b)
 {
-	const struct replica_view *v = &step->copy->view;
+	const struct replica_view *v = &step->instance->view;
 	struct label label = v->label;
 	struct scratch text = { 0 };
 	char n[NUMBER_SIZE], start[NUMBER_SIZE];
@@ -163,10 +163,10 @@ static void write_dismiss(struct batch *b)
 }
 
 static void write_follow(const struct server_case *c, const struct step *step,
-			 const struct order_details *d, struct batch *b)
+			 const struct command_details *d, struct batch *b)
 {
-	const struct copy *primary = case_primary(c);
-	const struct replica_view *v = &step->copy->view;
+	const struct instance *primary = case_primary(c);
+	const struct replica_view *v = &step->instance->view;
 	char user[USER_SIZE];
 	/* To force a full sync, first make the instance a master. The instance then gets a new
 	 * replication id, which the primary does not know. */
@@ -180,7 +180,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	 * a replication handshake. So any handshake in progress must be aborted. REPLICAOF does
 	 * that only if the address changes. Therefore point the replica at port 0 first;
 	 * make_replica() then sets the real port. */
-	if (v->role.is_replica && step->copy->notes.is_new)
+	if (v->role.is_replica && step->instance->memory.is_new)
 		batch_add(b, "REPLICAOF", primary->host, "0");
 	make_replica(v, b, primary->host, primary->port);
 	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE");
@@ -191,8 +191,9 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	 * the primary. The exception is the old primary right after a planned promotion:
 	 * STEP_DISMISS disconnects its clients later. */
 	const bool is_dismissed_later =
-	    c->dismiss_us != 0 && copy_is(step->copy, c->retired.process);
-	if ((v->role.is_master || replica_view_is_cut(v)) && !is_dismissed_later) write_dismiss(b);
+	    c->dismiss_us != 0 && instance_is(step->instance, c->retired.process);
+	if ((v->role.is_master || replica_view_is_detached(v)) && !is_dismissed_later)
+		write_dismiss(b);
 }
 
 /* Enable or disable the replication logins on this instance: the ACL users of its followers and, if
@@ -243,7 +244,7 @@ static void write_lead(struct batch *b)
  * If CONFIG REWRITE ran while the instance was a replica, its configuration file has a `replicaof`
  * line. The instance would restart as a replica, and nobody would make it a master again. So if the
  * file may have such a line, rewrite the file once more. */
-static void write_farewell(const struct replica_view *v, const struct order_details *d,
+static void write_farewell(const struct replica_view *v, const struct command_details *d,
 			   struct batch *b)
 {
 	sync_rights_give_back(d->user_rules, d->own_user, b);
@@ -269,8 +270,8 @@ static void write_disown(const struct server_case *c, const struct replica_view 
 	scratch_fini(&text);
 }
 
-void orders_write(const struct server_case *c, const struct step *step,
-		  const struct order_details *details, struct batch *out)
+void step_commands_write(const struct server_case *c, const struct step *step,
+			 const struct command_details *details, struct batch *out)
 {
 	char text[USER_SIZE];
 	switch (step->kind) {
@@ -278,27 +279,28 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_RECORD:
 	case STEP_FORGET:
 	case STEP_ANSWER: break;
-	case STEP_CUT:
-		make_replica(&step->copy->view, out, "127.0.0.1", 0);
+	case STEP_DETACH:
+		make_replica(&step->instance->view, out, "127.0.0.1", 0);
 		/* In a planned promotion, the old primary is first paused and then cut. End that
 		 * pause, so that the blocked writes get -READONLY now. */
-		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
+		if (step->instance == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
 		break;
 	case STEP_LEAD:
-	case STEP_DETACH:
+	case STEP_STANDALONE:
 		config_set(out, "min-replicas-to-write", "0");
 		write_lead(out);
-		if (step->kind == STEP_DETACH) write_farewell(&step->copy->view, details, out);
+		if (step->kind == STEP_STANDALONE)
+			write_farewell(&step->instance->view, details, out);
 		break;
 	case STEP_ADJUST:
 		write_adjust(out);
-		if (case_evicts_own_keys(c, &step->copy->view))
+		if (case_evicts_own_keys(c, &step->instance->view))
 			config_set(out, "maxmemory-policy", "allkeys-lru");
 		break;
-	case STEP_DISOWN: write_disown(c, &step->copy->view, out); break;
-	case STEP_GUARD: write_guard(c, &step->copy->view, details, out); break;
+	case STEP_DISOWN: write_disown(c, &step->instance->view, out); break;
+	case STEP_GUARD: write_guard(c, &step->instance->view, details, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;
-	case STEP_RESAVE: write_resave(&step->copy->view, details->users, out); break;
+	case STEP_RESAVE: write_resave(&step->instance->view, details->users, out); break;
 	case STEP_HOLD: write_hold(out); break;
 	case STEP_DISMISS: write_dismiss(out); break;
 	case STEP_GRANT: write_grant(step, details->password, out); break;
@@ -319,8 +321,8 @@ void orders_write(const struct server_case *c, const struct step *step,
 		config_set(out, "min-replicas-to-write", "0");
 		batch_add(out, "UNLINK", REDIS_COPIES_KEY);
 		for_each_user(details->users, delete_saved_user, out);
-		set_evicted_user(step->copy->view.evicted_as_master, 0, out);
-		write_farewell(&step->copy->view, details, out);
+		set_evicted_user(step->instance->view.evicted_as_master, 0, out);
+		write_farewell(&step->instance->view, details, out);
 		break;
 	}
 }

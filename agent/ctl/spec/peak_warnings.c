@@ -1,11 +1,11 @@
-#include "agent/ctl/spec/peak_notes.h"
+#include "agent/ctl/spec/peak_warnings.h"
 
 #include "agent/view/out.h"
 
 enum { BUSY_PERCENT = 50 };
 
-void peak_notes(const struct ctl *c, const char *pool, const struct spec *spec,
-		const struct peaks *peaks)
+void peak_warnings(const struct ctl *c, const char *pool, const struct spec *spec,
+		   const struct peaks *peaks)
 {
 	struct scratch text = { 0 };
 	if (c->dry_run && peaks->count > 0) {

@@ -1,4 +1,4 @@
-#include "agent/coordinate/transition/survey_notes.h"
+#include "agent/coordinate/transition/survey_warnings.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,21 +7,21 @@
 
 #include "common/base/scratch.h"
 
-enum { CLOCK_NOTE_MS = 5000 };
+enum { CLOCK_WARNING_MS = 5000 };
 
-struct note_text {
+struct warning_text {
 	const struct surveyed *servers, *end;
 	char *text;
 };
 
-__attribute__((format(printf, 2, 3))) static void note(const struct note_text *n,
-						       const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void add_warning(const struct warning_text *n,
+							      const char *format, ...)
 {
-	if (n->text[0]) strlcat(n->text, "\n", SURVEY_NOTES_MAX);
+	if (n->text[0]) strlcat(n->text, "\n", SURVEY_WARNINGS_MAX);
 	const size_t at = strlen(n->text);
 	va_list args;
 	va_start(args, format);
-	vsnprintf(n->text + at, SURVEY_NOTES_MAX - at, format, args);
+	vsnprintf(n->text + at, SURVEY_WARNINGS_MAX - at, format, args);
 	va_end(args);
 }
 
@@ -31,7 +31,7 @@ static bool was_tried(const struct surveyed *f)
 	return f->answers && !redis_lacks(&f->lacks, NEED_ALWAYS);
 }
 
-static const struct surveyed *first_with(const struct note_text *n, enum redis_need need,
+static const struct surveyed *first_with(const struct warning_text *n, enum redis_need need,
 					 bool lacking)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++)
@@ -39,30 +39,31 @@ static const struct surveyed *first_with(const struct note_text *n, enum redis_n
 	return NULL;
 }
 
-static void note_lack(const struct note_text *n, enum redis_need need, const char *consequence)
+static void warn_of_lack(const struct warning_text *n, enum redis_need need,
+			 const char *consequence)
 {
 	const struct surveyed *f = first_with(n, need, true);
-	if (f) note(n, "%.60s has no %s: %s", f->name, f->lacks.commands[need], consequence);
+	if (f) add_warning(n, "%.60s has no %s: %s", f->name, f->lacks.commands[need], consequence);
 }
 
-static void note_clocks(const struct note_text *n)
+static void warn_of_clocks(const struct warning_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
-		if (!f->answers || llabs(f->clock_ms) < CLOCK_NOTE_MS) continue;
-		note(n, "the clock of %.60s is %lld s %s that of the coordinator", f->name,
-		     llabs(f->clock_ms) / 1000LL, f->clock_ms > 0 ? "ahead of" : "behind");
+		if (!f->answers || llabs(f->clock_ms) < CLOCK_WARNING_MS) continue;
+		add_warning(n, "the clock of %.60s is %lld s %s that of the coordinator", f->name,
+			    llabs(f->clock_ms) / 1000LL, f->clock_ms > 0 ? "ahead of" : "behind");
 		return;
 	}
 }
 
-static void note_dumps(const struct note_text *n)
+static void warn_of_dumps(const struct warning_text *n)
 {
 	static const char by_contents[] = "keys are copied by value";
-	note_lack(n, NEED_DUMPS, by_contents);
+	warn_of_lack(n, NEED_DUMPS, by_contents);
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!f->cannot_read) continue;
-		note(n, "%.60s (version %s) cannot read the dumps of %.60s: %s", f->name,
-		     f->version[0] ? f->version : "unknown", f->cannot_read, by_contents);
+		add_warning(n, "%.60s (version %s) cannot read the dumps of %.60s: %s", f->name,
+			    f->version[0] ? f->version : "unknown", f->cannot_read, by_contents);
 		return;
 	}
 }
@@ -80,73 +81,75 @@ static struct slice module_only_at(const struct surveyed *a, const struct survey
 	return (struct slice){ 0 };
 }
 
-static void note_modules(const struct note_text *n)
+static void warn_of_modules(const struct warning_text *n)
 {
 	for (const struct surveyed *a = n->servers; a < n->end; a++) {
 		for (const struct surveyed *b = n->servers; b < n->end; b++) {
 			const struct slice name = module_only_at(a, b);
 			if (name.n == 0) continue;
-			note(n,
-			     "%.60s does not have the module %.*s of %.60s: its types cannot move "
-			     "there",
-			     b->name, (int)name.n, name.p, a->name);
+			add_warning(
+			    n,
+			    "%.60s does not have the module %.*s of %.60s: its types cannot move "
+			    "there",
+			    b->name, (int)name.n, name.p, a->name);
 			return;
 		}
 	}
 }
 
-static void note_differences(const struct note_text *n)
+static void warn_of_differences(const struct warning_text *n)
 {
 	if (first_with(n, NEED_FIELD_TTLS, false))
-		note_lack(n, NEED_FIELD_TTLS, "hashes whose fields have TTLs cannot move there");
+		warn_of_lack(n, NEED_FIELD_TTLS, "hashes whose fields have TTLs cannot move there");
 	if (first_with(n, NEED_FUNCTIONS, false))
-		note_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
-	note_modules(n);
+		warn_of_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
+	warn_of_modules(n);
 }
 
-static void note_settings(const struct note_text *n)
+static void warn_of_settings(const struct warning_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!f->other_settings[0]) continue;
-		note(n, "%.60s has other settings than the pool's servers: %s", f->name,
-		     f->other_settings);
+		add_warning(n, "%.60s has other settings than the pool's servers: %s", f->name,
+			    f->other_settings);
 		return;
 	}
 }
 
-static void note_sizes(const struct note_text *n)
+static void warn_of_sizes(const struct warning_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (f->worse_settings[0] == '\0') continue;
-		note(n, "%.60s %s", f->name, f->worse_settings);
+		add_warning(n, "%.60s %s", f->name, f->worse_settings);
 		return;
 	}
 }
 
-static void note_events(const struct note_text *n)
+static void warn_of_events(const struct warning_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!f->has_events) continue;
-		note_lack(n, NEED_QUIET, "subscribers get the keyspace notifications of the move");
+		warn_of_lack(n, NEED_QUIET,
+			     "subscribers get the keyspace notifications of the move");
 		return;
 	}
 }
 
-static void note_usage(const struct note_text *n)
+static void warn_of_usage(const struct warning_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!strstr(f->policy, "-lru") && !strstr(f->policy, "-lfu")) continue;
-		note_lack(n, NEED_USAGE, "the keys that leave it count as recently used");
+		warn_of_lack(n, NEED_USAGE, "the keys that leave it count as recently used");
 		return;
 	}
 }
 
-static void note_snapshots(const struct note_text *n)
+static void warn_of_snapshots(const struct warning_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!redis_lacks(&f->lacks, NEED_SNAPSHOTS) || f->persistence == PERSISTENCE_NONE)
 			continue;
-		note(
+		add_warning(
 		    n,
 		    "%.60s has no BGSAVE: without appendonly, keys that move there are on its disk "
 		    "only after its next snapshot",
@@ -155,29 +158,29 @@ static void note_snapshots(const struct note_text *n)
 	}
 }
 
-void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
-		  char out[SURVEY_NOTES_MAX])
+void survey_warnings(const struct surveyed *servers, uint32_t count, bool store,
+		     char out[SURVEY_WARNINGS_MAX])
 {
-	const struct note_text n = { servers, servers + count, out };
-	note_clocks(&n);
-	note_dumps(&n);
-	note_differences(&n);
-	note_lack(
+	const struct warning_text n = { servers, servers + count, out };
+	warn_of_clocks(&n);
+	warn_of_dumps(&n);
+	warn_of_differences(&n);
+	warn_of_lack(
 	    &n, NEED_TRACKING,
 	    "a client's script on moving keys may wait while the coordinator scans the server");
-	note_events(&n);
-	note_usage(&n);
-	note_sizes(&n);
-	note_settings(&n);
+	warn_of_events(&n);
+	warn_of_usage(&n);
+	warn_of_sizes(&n);
+	warn_of_settings(&n);
 	if (!store) return;
-	note_lack(
+	warn_of_lack(
 	    &n, NEED_KILL,
 	    "stop proxies that run without their agent, as the coordinator cannot disconnect them");
-	note_lack(&n, NEED_INFO, "check yourself that it evicts no keys and writes to disk");
-	note_snapshots(&n);
+	warn_of_lack(&n, NEED_INFO, "check yourself that it evicts no keys and writes to disk");
+	warn_of_snapshots(&n);
 }
 
-json_t *survey_notes_list(const char *lines)
+json_t *survey_warnings_list(const char *lines)
 {
 	json_t *list = json_array();
 	while (*lines != '\0') {
@@ -188,7 +191,7 @@ json_t *survey_notes_list(const char *lines)
 	return list;
 }
 
-json_t *survey_notes_text(const char *lines)
+json_t *survey_warnings_text(const char *lines)
 {
 	if (*lines == '\0') return json_null();
 	struct scratch text = { 0 };

@@ -1,4 +1,4 @@
-/* orders.h - turns an order into the Redis commands that carry the order out.
+/* step_commands.h - turns an order into the Redis commands that carry the order out.
  *
  * Terms:
  * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
@@ -20,13 +20,13 @@
  * Ownership: the caller owns the batch, and frees it with batch_fini().
  * Errors:    none.
  */
-#ifndef TWINRING_AGENT_PROMOTE_ORDERS_H
-#define TWINRING_AGENT_PROMOTE_ORDERS_H
+#ifndef TWINRING_AGENT_PROMOTE_STEP_COMMANDS_H
+#define TWINRING_AGENT_PROMOTE_STEP_COMMANDS_H
 
 #include "agent/promote/command_batch.h"
 #include "agent/promote/server_case.h"
 
-struct order_details {
+struct command_details {
 	/* the password of the follower's ACL user, for STEP_GRANT and STEP_FOLLOW */
 	const char *password;
 	const char *own_user;
@@ -37,11 +37,11 @@ struct order_details {
 };
 
 /* Append the commands for `step`, which is an order to an instance. */
-void orders_write(const struct server_case *c, const struct step *step,
-		  const struct order_details *details, struct batch *out);
+void step_commands_write(const struct server_case *c, const struct step *step,
+			 const struct command_details *details, struct batch *out);
 
 /* Append the command that increments the progress counter. Send the command only to a primary that
  * accepts writes. */
-void orders_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out);
+void step_commands_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out);
 
 #endif
