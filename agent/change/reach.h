@@ -5,12 +5,10 @@
  * there. It compares the results before and after the change. It does not check which server of a
  * pool has a key: see cost.h for that.
  *
- * Terms:
- * - A stem is a key prefix that some route tests or changes.
- * - An infix is a marker in a key that decides which part of the key is hashed. It is a pool's hash
- *   tag or hash stop (the text at which hashing ends).
- * - A family is a group of sample keys with the same stem and infix. Plain keys have neither.
- * - A place is a pool, together with the name that a key has there.
+ * A stem is a key prefix that some route tests or changes. An infix is a marker in a key that
+ * decides which part of the key is hashed. It is a pool's hash tag or hash stop (the text at which
+ * hashing ends). A family is a group of sample keys with the same stem and infix. Plain keys have
+ * neither. A place is a pool, together with the name that a key has there.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the topologies are borrowed. The caller frees the result with reach_fini().

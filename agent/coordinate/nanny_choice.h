@@ -16,8 +16,8 @@
 
 struct nanny_choice {
 	struct coordination *c;
-	struct mirror_notes
-	    changes;		/* tracks changes of the nodes that the last choice depends on */
+	/* tracks changes of the nodes that the last choice depends on */
+	struct mirror_notes changes;
 	uint64_t next_check_ms; /* the next check runs no earlier; monotonic clock */
 	bool is_settled, is_writing;
 };

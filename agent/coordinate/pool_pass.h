@@ -3,14 +3,8 @@
  * A pass compares what operators want (the spec) with what is in force, and takes the next step. It
  * never waits: it ends after it has begun a write, and a later pass continues.
  *
- * Terms:
- * - The pool's state is the node in which the coordinator publishes the ring in force, the
- *   ejections and the progress of a transition.
- * - The options in force are those of the spec that was applied last.
- * - The mirror is the agent's cache of the tree's nodes.
- * - The barrier tells which agents have applied a state.
- * - The walker takes the pool through a transition, and runs jobs on the servers for it.
- * - A label is a key on a server that names the storage pool to which the server belongs.
+ * The barrier tells which agents have applied a state. The walker takes the pool through a
+ * transition, and runs jobs on the servers for it.
  *
  * Threads:   the event loop's thread.
  * Ownership: borrows the pool.

@@ -10,11 +10,8 @@
  * transition gives keys to an unswept server, the transition first deletes that server's stale
  * copies, in the phase PREPARE. For ejections see eject/stale_copies.h.
  *
- * Terms:
- * - The mover is the part of the coordinator that copies and deletes keys on the servers.
- * - A member is a server of the pool's ring, or of the next ring during a transition.
- * - An ejected server's keys are usually "held" at first (ejector.h): no other server may take them
- *   over yet, and requests for them fail.
+ * An ejected server's keys are usually "held" at first (ejector.h): no other server may take them
+ * over yet, and requests for them fail.
  *
  * Threads:   the agent's loop.
  * Ownership: the caller keeps the pointer; sweeper_run() makes and frees the sweeper as needed.

@@ -1,4 +1,4 @@
-/* host_gutter.c - reports pending deletes in the tree. host_gutter.h defines the terms. */
+/* host_gutter.c - reports pending deletes in the tree. */
 #include "agent/follow/host_gutter.h"
 
 #include <stdlib.h>

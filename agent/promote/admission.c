@@ -1,4 +1,4 @@
-/* admission.c - chooses the first primary and admits replicas. admission.h defines the terms. */
+/* admission.c - chooses the first primary and admits replicas. */
 #include "agent/promote/admission.h"
 
 #include <stdio.h>
@@ -39,8 +39,8 @@ static bool has_same_owner(const struct label *a, const struct label *b)
 	       strcmp(a->server, b->server) == 0;
 }
 
-/* Returns another instance that is the same Redis as `copy` (it has the same run_id), or NULL. Only
- * the primary and the instances before `copy` in c->copies are searched. */
+/* Returns another instance that is the same Redis as `instance` (it has the same run_id), or NULL.
+ * Only the primary and the instances before `instance` in c->instances are searched. */
 static const struct instance *twin_of(const struct server_case *c, const struct instance *primary,
 				      const struct instance *instance)
 {
@@ -60,8 +60,8 @@ static bool has_no_twin(const struct server_case *c, const struct instance *prim
 	return twin == NULL;
 }
 
-/* True if `copy` has newer data than the primary. Always false for a replica that is connected to
- * this primary. Such a replica can seem ahead merely because it was polled after the primary. */
+/* True if `instance` has newer data than the primary. Always false for a replica that is connected
+ * to this primary. Such a replica can seem ahead merely because it was polled after the primary. */
 static bool is_ahead(const struct server_case *c, const struct instance *primary,
 		     const struct instance *instance)
 {
@@ -90,12 +90,12 @@ bool admission_may_join(const struct server_case *c, const struct instance *prim
 {
 	const struct replica_view *v = &instance->view;
 	if (!is_usable(instance, why) || !has_no_twin(c, primary, instance, why)) return false;
-	/* If `copy` has newer data than the primary, refuse `copy`: a sync from the primary would
-	 * destroy that data.
+	/* If `instance` has newer data than the primary, refuse `instance`: a sync from the primary
+	 * would destroy that data.
 	 *
 	 * Skip this check if the primary has restarted: its run_id then differs from the one in the
 	 * record. The coordinator lets no instance sync from that restarted primary, so no data is
-	 * at risk. And `copy` must join, so that it can be promoted. */
+	 * at risk. And `instance` must join, so that it can be promoted. */
 	const bool leads = !c->has_record || instance_is(primary, c->record.primary.process);
 	const bool is_ancestor = is_unlabelled_ancestor(c, primary, instance);
 	const bool may_be_in_gap =

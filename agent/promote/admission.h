@@ -1,16 +1,6 @@
 /* admission.h - decides which instance becomes a server's initial primary, and which instances may
  * become its replicas.
  *
- * Terms:
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. The record names the primary and its replicas.
- * - A follower is a replica that is listed in the server's record.
- * - The term is a number that grows with each promotion.
- * - A label is a key that each instance stores. It holds the server's name, the term, and the
- *   primary's run_id.
- * - An instance is fit if its settings, version and disk allow it to take over from the primary.
- * - A pending spec is one that is in the tree, but has not been applied yet.
- *
  * A Redis that becomes a replica loses the keys that it had. So a Redis that has keys may join only
  * if both of these hold:
  * - That Redis already belongs to this server: it has the server's label, or the primary's
@@ -34,8 +24,8 @@ enum admission {
 	ADMISSION_REFUSED,
 };
 
-/* True if `copy` may be made a replica of `primary`. Otherwise `why` has the reason. `copy` must
- * answer. */
+/* True if `instance` may be made a replica of `primary`. Otherwise `why` has the reason. `instance`
+ * must answer. */
 bool admission_may_join(const struct server_case *c, const struct instance *primary,
 			const struct instance *instance, char why[REPORT_WHY_SIZE]);
 

@@ -1,4 +1,4 @@
-/* case_report.c - builds the status report of one server. case_report.h defines the terms. */
+/* case_report.c - builds the status report of one server. */
 #include "agent/promote/case_report.h"
 
 #include <stdio.h>
@@ -89,7 +89,7 @@ static const struct instance *follower_in_the_way(const struct server_case *c)
 }
 
 /* A server is protected if its primary can fail without harm. If this server is not protected,
- * write the reason to r->why. r->copies must already be filled in. */
+ * write the reason to r->why. r->instances must already be filled in. */
 static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
 	const struct replica_report *in_step = NULL, *other = NULL;

@@ -1,13 +1,5 @@
 /* case_report.h - builds the status report for operators about one server with replicas.
  *
- * Terms:
- * - A case is all that the coordinator knows about one server with replicas (server_case.h).
- * - The rules (rules.h) are functions that decide the coordinator's next action for a case. They do
- *   no I/O.
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. The record names the primary and its replicas.
- * - A follower is a replica that is listed in the server's record.
- *
  * Threads:   any; the function is pure.
  * Ownership: the caller owns both arguments.
  * Errors:    none.

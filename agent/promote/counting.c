@@ -1,4 +1,4 @@
-/* counting.c - maintains the progress counter. counting.h defines the terms. */
+/* counting.c - maintains the progress counter. */
 #include "agent/promote/counting.h"
 
 enum {

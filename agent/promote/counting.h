@@ -1,23 +1,11 @@
 /* counting.h - the coordinator's rules for maintaining the progress counter, a Redis key that shows
  * which instance has the newest data.
  *
- * Terms:
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. The record names the primary and its replicas.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record.
- * - A view is the result of the last poll of an instance.
- * - A step is the coordinator's next action: commands for an instance, or a write to the tree.
- * - The progress counter is a key that is incremented after writes. progress.h compares the
- *   counters of two instances.
- * - An instance's position says how new its data is. It consists of two numbers that the instance
- *   stores: the term, which grows with each promotion, and the progress counter.
- *
  * To "count" a write is to increment the progress counter after it. Proxies count their own writes,
  * and so does the code that moves keys in a ring change.
  *
  * The coordinator creates the counter. Some writers, such as clients without a proxy, do not count
- * their writes. The coordinator increments the counter on their behalf, and notes in the record
+ * their writes. The coordinator increments the counter on their behalf, and writes into the record
  * that such writers exist. While such writers exist, two instances with equal counters may still
  * have different data. If nobody writes to a server, the coordinator does not write to it either.
  *

@@ -1,4 +1,4 @@
-/* failover.c - replaces a failed primary. failover.h defines the terms. */
+/* failover.c - replaces a failed primary. */
 #include "agent/promote/failover.h"
 
 #include <stdio.h>
@@ -73,8 +73,8 @@ bool failover_has_proof(const struct server_case *c, const struct instance *inst
 	return count > 0;
 }
 
-/* True if `copy` may become the primary. The failed primary cannot be asked, so `copy` is compared
- * with the primary's version and settings as saved in the record. */
+/* True if `instance` may become the primary. The failed primary cannot be asked, so `instance` is
+ * compared with the primary's version and settings as saved in the record. */
 static bool may_succeed(const struct server_case *c, const struct instance *instance, char *why)
 {
 	return (instance->is_listed || case_is_follower(c, instance)) &&
@@ -155,10 +155,11 @@ static enum outlook judge_follower(const struct server_case *c,
 }
 
 /* Called when the followers have kept their data, but no fit instance has proof. The timing of the
- * polls may be the only cause. Followers keep receiving writes until they are cut, so a follower
- * that was polled earlier seems to be behind one that was polled later. Therefore, if some follower
- * is fit and not all followers are cut yet, a promotion still counts as safe. promote() then cuts
- * all followers, and looks for proof again before it promotes any instance. */
+ * polls may be the only cause. Followers keep receiving writes until they are detached, so a
+ * follower that was polled earlier seems to be behind one that was polled later. Therefore, if some
+ * follower is fit and not all followers are detached yet, a promotion still counts as safe.
+ * promote() then detaches all followers, and looks for proof again before it promotes any
+ * instance. */
 static enum outlook judge_fitness(const struct server_case *c, char *why)
 {
 	char reason[REPORT_WHY_SIZE];

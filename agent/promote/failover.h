@@ -1,22 +1,7 @@
 /* failover.h - decides what the coordinator does when a Redis primary has failed.
  *
- * Terms:
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. The record names the primary and its replicas.
- * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
- *   confirmations.
- * - A "held" follower is in a full sync, and may load its snapshot, but the coordinator keeps it
- *   from applying any later write. Every write in that snapshot is also on another follower
- *   (joining.h).
- * - The term is a number that grows with each promotion.
- * - To cut an instance is to make it a replica of port 0, so that it neither accepts writes from
- *   clients nor confirms the primary's writes.
- * - An instance is fit if its settings, version and disk allow it to take over from the primary.
- * - A wish is an operator's request for a promotion.
- *
- * In a failover, the coordinator first raises the term and cuts every follower. From then on, no
- * replica confirms the old primary's writes. A proxy waits for a confirmation before it
+ * In a failover, the coordinator first raises the term and detaches every follower. From then on,
+ * no replica confirms the old primary's writes. A proxy waits for a confirmation before it
  * acknowledges a write to its client, so it acknowledges no more writes, even if it still reaches
  * the old primary. Each write that was acknowledged earlier is on some follower. So an instance
  * that has the data of all followers has every acknowledged write: we say that it "has proof". A

@@ -1,16 +1,8 @@
 /* fitness.h - decides whether an instance is "fit". A fit instance can take over from the primary,
  * and keeps the keys as safely as the primary does.
  *
- * Terms:
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. The record names the primary and its replicas.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
- *   confirmations.
- *
  * An unfit instance must not confirm writes (leaving.h), and the coordinator never promotes it
- * automatically. Call these functions only for instances that answer (copy.is_answering).
+ * automatically. Call these functions only for instances that answer (instance.is_answering).
  *
  * Threads, ownership: as server_case.h.
  * Errors:    `why` gets the reason as a phrase without a subject, such as "writes nothing to disk".
@@ -20,12 +12,12 @@
 
 #include "agent/promote/server_case.h"
 
-/* True if `copy` is fit; otherwise `why` has the reason. If `primary` is NULL, compare with the
+/* True if `instance` is fit; otherwise `why` has the reason. If `primary` is NULL, compare with the
  * primary's version and settings in the record. */
 bool fitness_check(const struct server_case *c, const struct instance *primary,
 		   const struct instance *instance, char why[REPORT_WHY_SIZE]);
-/* As fitness_check(), without the reason. If the recorded primary answers, `copy` is compared with
- * that primary, and otherwise with the version and settings in the record. */
+/* As fitness_check(), without the reason. If the recorded primary answers, `instance` is compared
+ * with that primary, and otherwise with the version and settings in the record. */
 bool fitness_is_good(const struct server_case *c, const struct instance *instance);
 /* True if the instance can replicate correctly. This is a weaker test than fitness: the instance
  * may have worse settings than the primary, or an older version that can still apply the primary's

@@ -4,7 +4,7 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 
-/* True if `copy` may be promoted. An instance that has keys but no label may have been restored
+/* True if `instance` may be promoted. An instance that has keys but no label may have been restored
  * from a backup, or may be an unrelated Redis. Promote such an instance only in two cases: the
  * operator has named it, or all instances answer. In the second case no better candidate can have
  * been overlooked. */

@@ -1,14 +1,6 @@
 /* forced.h - the rules for `promote --lose-writes`. The operator accepts that acknowledged writes
  * may be lost, and the most up-to-date instance becomes the primary.
  *
- * Terms:
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - An instance is "listed" if its address is in a ring that the pool currently uses.
- * - The term is a number that grows with each promotion.
- * - A label is a key that each instance stores. It holds the server's name, the term, and the
- *   primary's run_id.
- * - A step is the coordinator's next action: commands for an instance, or a write to the tree.
- *
  * Threads, ownership: as server_case.h.
  * Errors:    the request is refused with the reason.
  */

@@ -1,4 +1,4 @@
-/* healthy_primary.c - the rules for a healthy primary. healthy_primary.h defines the terms. */
+/* healthy_primary.c - the rules for a healthy primary. */
 #include "agent/promote/healthy_primary.h"
 
 #include <stdio.h>

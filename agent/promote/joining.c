@@ -1,4 +1,4 @@
-/* joining.c - adds followers, and guides them through a full sync. joining.h defines the terms. */
+/* joining.c - adds followers, and guides them through a full sync. */
 #include "agent/promote/joining.h"
 
 #include "agent/promote/admission.h"
@@ -81,8 +81,8 @@ static bool record_state(const struct server_case *c, const struct instance *ins
 	return step_record(out, &next, "replica %s %s", instance->address, what);
 }
 
-/* True if the unfit `copy` should follow anyway. If no replica is fit, an unfit follower that can
- * still replicate is better than no follower. */
+/* True if the unfit `instance` should follow anyway. If no replica is fit, an unfit follower that
+ * can still replicate is better than no follower. */
 static bool is_last_resort(const struct server_case *c, const struct instance *instance)
 {
 	for (uint32_t i = 0; i < c->instance_count; i++) {
@@ -99,7 +99,8 @@ static bool admit(struct server_case *c, struct instance *instance, struct step 
 	const struct instance *primary = case_primary(c);
 	char why[REPORT_WHY_SIZE];
 	if (instance->view.is_loading) return false;
-	/* Cut an unfit replica. Otherwise it would try to log in to the primary once a second. */
+	/* Detach an unfit replica. Otherwise it would try to log in to the primary once a
+	 * second. */
 	if (!fitness_is_good(c, instance) && !is_last_resort(c, instance))
 		return points_at(instance, primary) && step_command(out, STEP_DETACH, instance);
 	if (c->record.follower_count == PRIMARIES_FOLLOWERS_MAX ||
@@ -179,7 +180,7 @@ static bool change_state(struct server_case *c, struct instance *instance,
 	       record_state(c, instance, FOLLOWER_JOINING, "needs another full sync", out);
 }
 
-/* --- orders -------------------------------------------------------------------------------- */
+/* --- commands ------------------------------------------------------------------------------ */
 
 static bool needs_command_to_follow(const struct server_case *c, const struct instance *primary,
 				    const struct instance *instance)

@@ -1,27 +1,11 @@
 /* joining.h - the rules for instances that become followers, and for followers that need a full
  * sync.
  *
- * Terms:
- * - An instance ("copy" in the code) is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree. The record names the primary and its replicas.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record. Its entry there has a state,
- *   such as "active", "joining" or "held".
- * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
- *   confirmations.
- * - To cut an instance is to make it a replica of port 0, so that it neither accepts writes from
- *   clients nor confirms the primary's writes.
- * - An instance is fit if its settings, version and disk allow it to take over from the primary.
- * - The term is a number that grows with each promotion.
- * - A label is a key that each instance stores. It holds the server's name, the term, and the
- *   primary's run_id.
- * - An order is a batch of commands that changes an instance.
- *
  * Each follower logs in to the primary with an ACL user of its own. A replica is added to the
  * record before it gets that user.
  *
- * A promotion must cut all followers, so that no replica confirms further writes of the old
- * primary. But a follower that is loading a full sync cannot be cut, because Redis refuses
+ * A promotion must detach all followers, so that no replica confirms further writes of the old
+ * primary. But a follower that is loading a full sync cannot be detached, because Redis refuses
  * REPLICAOF while it loads data. After loading, that follower would confirm the old primary's
  * writes again. Clients could then get acknowledgements for writes that the new primary does not
  * have.
@@ -58,12 +42,12 @@
  * for a back-off period. */
 void joining_watch(struct server_case *c);
 /* Put the next step in *out. Returns false if there is nothing to do now. The primary must not be
- * busy with an order. */
+ * busy with a batch. */
 bool joining_next(struct server_case *c, struct step *out);
 
 /* Put in *out the next step that ends a follower's pause. This is needed when another program, such
  * as Sentinel, takes over the promotions. Returns false if there is no step now. In that case,
- * *must_wait_out says whether some follower cannot take its order yet, for example because that
+ * *must_wait_out says whether some follower cannot take its batch yet, for example because that
  * follower is in a full sync. */
 bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait_out);
 

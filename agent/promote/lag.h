@@ -1,17 +1,7 @@
 /* lag.h - measures the replication lag of each follower, and tests whether it confirms writes in
  * time.
  *
- * Terms:
- * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
- *   the code).
- * - A server's record is its entry in the tree. The record names the primary, and the replicas that
- *   follow that primary.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
- *   confirmations.
- * - An instance is fit if its settings, version and disk allow it to take over from the primary.
- * - A follower is in sync if it is fit, has little replication lag, and is not slow (see below).
+ * A follower is in sync if it is fit, has little replication lag, and is not slow (see below).
  *
  * In a test, the coordinator sends two commands to the primary: first a command that the primary
  * passes on to its replicas, and then WAIT. A follower that often confirms the first command too

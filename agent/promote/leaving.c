@@ -1,4 +1,4 @@
-/* leaving.c - removes followers from the record. leaving.h defines the terms. */
+/* leaving.c - removes followers from the record. */
 #include "agent/promote/leaving.h"
 
 #include "agent/promote/counting.h"

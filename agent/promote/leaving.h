@@ -1,24 +1,5 @@
 /* leaving.h - the rules for followers that fail, restart, become unfit or are removed.
  *
- * Terms:
- * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
- *   the code).
- * - A server's record is its entry in the tree. The record names the primary, and the replicas that
- *   follow that primary.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it tells the primary that it has the write. WAIT counts these
- *   confirmations.
- * - A primary is alone if the record has the flag `alone`. The primary may then acknowledge writes
- *   that no replica has.
- * - An instance is fit if its settings, version and disk allow it to take over from the primary.
- * - An order is a batch of commands that changes an instance.
- * - A follower is in sync if it is fit, lags little, and confirms writes in time.
- * - The progress counter is a key that is incremented after writes. It shows which instance is more
- *   up to date (progress.h).
- * - An instance's position says how new its data is. It consists of two numbers that the instance
- *   stores: the progress counter, and the term, which grows with each promotion.
- *
  * The rules are:
  * - Each follower logs in to the primary with an ACL user of its own. Before a follower is removed
  *   from the record, the coordinator deletes that user, which closes the follower's connection.
@@ -54,7 +35,7 @@ bool leaving_is_done(const struct server_case *c);
 /* True if the follower has to leave the record. */
 bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower);
 /* Put the next step in *out. Returns false if there is nothing to do now. The primary must not be
- * busy with an order. */
+ * busy with a batch. */
 bool leaving_next(struct server_case *c, struct step *out);
 /* Make *out the step that records `alone`, which lets the primary acknowledge writes without a
  * replica. Returns true. */

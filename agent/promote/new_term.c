@@ -21,7 +21,7 @@ bool new_term_detach(const struct server_case *c, struct instance *instance, str
 	return false;
 }
 
-/* A Redis that is loading data refuses REPLICAOF, so it cannot be cut. Pause it instead. */
+/* A Redis that is loading data refuses REPLICAOF, so it cannot be detached. Pause it instead. */
 static bool silence_follower(const struct server_case *c, struct instance *instance,
 			     struct step *out)
 {

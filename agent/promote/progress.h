@@ -1,15 +1,5 @@
 /* progress.h - compares the data of two instances, to decide which one is more up to date.
  *
- * Terms:
- * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
- *   the code).
- * - A server's record is its entry in the tree. The record names the primary, and the replicas that
- *   follow that primary.
- * - A label is a key that each instance stores. It holds the server's name, the primary's run_id,
- *   and the term, a number that grows with each promotion.
- * - The progress counter is a key that proxies increment after their writes. It shows which
- *   instance is more up to date.
- *
  * The label and the progress counter are ordinary keys, so they are in every replica, snapshot and
  * AOF. Within one term, all data comes from one primary, in one order. So the instance with the
  * higher counter has all writes of the other. If the terms differ, the instance with the higher

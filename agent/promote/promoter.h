@@ -1,14 +1,5 @@
 /* promoter.h - replication and promotions for the servers of one pool.
  *
- * Terms:
- * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
- *   the code).
- * - A server's record is its entry in the tree. The record names the primary, and the replicas that
- *   follow that primary.
- * - A label is a key that each instance stores. It holds the server's name, the primary's run_id,
- *   and the term, a number that grows with each promotion.
- * - A pending spec is one that is in the tree, but has not been applied yet.
- *
  * The promoter has a driver (server_driver.h) for each server with replicas. A driver polls the
  * server's instances and decides what to do. The promoter writes these decisions to the pool's
  * primaries node (primaries_node.h). The promoter also answers operators' requests for a promotion,

@@ -44,7 +44,7 @@ struct replica_link {
 	struct replica_link_events events;
 	enum replica_link_state state;
 	/* Depending on `state`, this timer retries the handshake, checks the leadership, or clears
-	 * `is_busy` some time after an order has failed. */
+	 * `is_busy` some time after a batch has failed. */
 	struct io_timer timer;
 	uint64_t named_us;    /* when the connection got its name, by clock_boot_us() */
 	struct io_timer late; /* the timeout for the replies that are outstanding */
@@ -60,8 +60,8 @@ struct replica_link {
 	/* when to run ACL DRYRUN next; UINT64_MAX if the instance does not support it */
 	uint64_t rights_due_us;
 
-	/* When each probe in flight was sent. Each order is followed by a probe, so two probes are
-	 * in flight if an order was sent during a probe. */
+	/* When each probe in flight was sent. Each batch is followed by a probe, so two probes are
+	 * in flight if a batch was sent during a probe. */
 	uint64_t asked_us[2];
 	uint32_t probe_count, probe_row;
 	struct replica_view coming;
@@ -69,7 +69,7 @@ struct replica_link {
 	uint64_t user_rules_due_us;
 	char error[INSTANCE_WHY_SIZE]; /* the first error of this handshake or probe */
 
-	enum step_kind batch_kind; /* the order in flight, or STEP_NONE */
+	enum step_kind batch_kind; /* the batch in flight, or STEP_NONE */
 	char batch_error[INSTANCE_WHY_SIZE];
 };
 

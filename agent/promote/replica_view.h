@@ -60,8 +60,8 @@ struct replica_view {
 
 	/* From INFO. */
 	struct redis_role role;
-	char
-	    history_before[INSTANCE_PROCESS_SIZE]; /* master_replid2: its previous replication id */
+	/* master_replid2: its previous replication id */
+	char history_before[INSTANCE_PROCESS_SIZE];
 	/* second_repl_offset: below this offset, the instance has all writes that were made under
 	 * the previous replication id */
 	uint64_t offset_before;
@@ -136,8 +136,8 @@ void replica_view_read_config(struct replica_view *v, struct slice reply);
 void replica_view_read_users(struct replica_view *v, struct slice reply);
 void replica_view_read_replicas(struct replica_view *v, struct slice reply);
 
-/* True if the instance is cut: as a replica of port 0, it gets no writes from clients or from a
- * primary. */
+/* True if the instance is detached: as a replica of port 0, it gets no writes from clients or from
+ * a primary. */
 bool replica_view_is_detached(const struct replica_view *v);
 /* True if the data is at the instance's replication id and offset. After a failed full sync, an
  * instance is empty, but can still report both. */

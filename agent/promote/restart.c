@@ -36,18 +36,18 @@ static bool may_lead(const struct server_case *c, const struct instance *instanc
 	const struct instance *primary = case_primary(c);
 	const struct replica_view *v = &instance->view;
 	if (!instance->is_answering || v->is_loading || v->has_bad_label) return false;
-	/* A doubted record may be out of date, for example because the tree was restored from a
+	/* An unverified record may be out of date, for example because the tree was restored from a
 	 * backup. Another primary may have been promoted since that backup, and the labels would
-	 * then hold that primary's run_id. So accept `copy` only if its label holds the run_id of
-	 * the recorded primary. */
+	 * then hold that primary's run_id. So accept `instance` only if its label holds the run_id
+	 * of the recorded primary. */
 	if (c->record.is_unverified && strcmp(v->label.process, c->record.primary.process) != 0)
 		return false;
 	/* Check that the keys are this server's. An unrelated Redis may have taken over the
 	 * address. */
 	if (instance == primary)
 		return v->has_label ? progress_is_known(c, instance) : !replica_view_has_data(v);
-	/* If the record is `alone` or doubted, the replicas may be missing acknowledged writes. If
-	 * the primary has also restarted without its data, those writes may exist only in a
+	/* If the record is `alone` or unverified, the replicas may be missing acknowledged writes.
+	 * If the primary has also restarted without its data, those writes may exist only in a
 	 * snapshot or AOF that the primary has not loaded. An operator could still restore that
 	 * file, so promote no replica. */
 	if ((c->record.alone || c->record.is_unverified) && !progress_is_known(c, primary))
@@ -82,9 +82,9 @@ const struct instance *restart_leader(const struct server_case *c)
 	return best;
 }
 
-/* Cut the replicas before comparing their data. Otherwise their data could still change: a stalled
- * replica may hold writes that it received before the primary restarted, but has not applied
- * yet. */
+/* Detach the replicas before comparing their data. Otherwise their data could still change: a
+ * stalled replica may hold writes that it received before the primary restarted, but has not
+ * applied yet. */
 static bool detach_replicas(const struct server_case *c, struct step *out)
 {
 	bool all = true;

@@ -1,22 +1,6 @@
 /* restart.h - the rules for a server whose primary has restarted while no replica is known to have
  * every acknowledged write.
  *
- * Terms:
- * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
- *   the code).
- * - A server's record is its entry in the tree. The record names the primary, and the replicas that
- *   follow that primary.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record.
- * - A label is a key that each instance stores. It holds the server's name, the primary's run_id,
- *   and the term, a number that grows with each promotion.
- * - A primary is alone if the record has the flag `alone`. The primary may then acknowledge writes
- *   that no replica has.
- * - To cut an instance is to make it a replica of port 0. The instance then refuses writes from
- *   clients, and gets none from a primary.
- * - The progress counter is a key that proxies increment after their writes. It shows which
- *   instance is more up to date.
- *
  * The most up-to-date instance is called the "leader". The leader becomes the primary, but only
  * once the coordinator is certain that no other instance has more writes.
  *

@@ -1,4 +1,4 @@
-/* rules.c - chooses the next step for one server. rules.h defines the terms. */
+/* rules.c - chooses the next step for one server. */
 #include "agent/promote/rules.h"
 
 #include <stdio.h>
@@ -15,12 +15,13 @@
 
 enum {
 	FAILING_POLL_MS = 100,
-	/* a new primary that refuses its orders counts as failed after this time */
+	/* a new primary that refuses its commands counts as failed after this time */
 	TAKING_OFFICE_US = 2000000,
 };
 
-/* The notes are valid for one Redis process, not for its address. So clear an instance's notes when
- * its run_id changes, and clear all notes when the record has a new run_id for the primary. */
+/* What the rules remember is valid for one Redis process, not for its address. So clear an
+ * instance's memory when its run_id changes, and clear all memory when the record has a new run_id
+ * for the primary. */
 static void refresh_memory(struct server_case *c)
 {
 	const bool is_new = strcmp(c->memory.process, c->record.primary.process) != 0;
@@ -94,9 +95,9 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 			   (unsigned long long)term);
 }
 
-/* Cut a former primary that still has the Redis role "master". Otherwise a proxy might start while
- * the new primary is unreachable, find only the former primary, and read stale values from it.
- * Cutting deletes no data. */
+/* Detach a former primary that still has the Redis role "master". Otherwise a proxy might start
+ * while the new primary is unreachable, find only the former primary, and read stale values from
+ * it. Detaching deletes no data. */
 static bool detach_deposed(const struct server_case *c, struct step *out)
 {
 	if (c->record.is_unverified || c->settings.mode != CASE_IN_FORCE) return false;

@@ -55,7 +55,7 @@ static uint64_t slow_command_ms(const struct server_case *c, const struct instan
 	return instance->is_stalled ? BUSY_PRIMARY_MS : 0;
 }
 
-/* True if something besides this coordinator's probes shows that `copy` has failed. For the
+/* True if something besides this coordinator's probes shows that `instance` has failed. For the
  * primary, the evidence is the nannies' vote against it. For a replica, the evidence is that the
  * primary gets acknowledgements from no replica at all. */
 static bool others_miss(const struct server_case *c, const struct instance *instance)

@@ -2,33 +2,9 @@
  * input, called the "case", is all that is known about the server. The output is the next "step".
  *
  * The rules (rules.h) do no I/O and read no clock. Their caller fills in the facts, asks for the
- * next step, carries it out, and asks again. The rules keep working state ("notes") in the case. A
- * new coordinator starts without the notes, so the rules must keep their guarantees even if the
- * notes are lost.
- *
- * Terms of this folder:
- * - The server consists of a Redis primary and its replicas. Each is an instance (`struct copy`).
- * - A "process" is an instance's run_id, which changes when the instance restarts.
- * - A view is the result of the last poll of an instance (replica_view.h).
- * - The record is the server's entry in the tree. It names the primary and the followers.
- * - A follower is a replica that is in the record. A "held" follower is paused (joining.h).
- * - The term is a number that grows with each promotion.
- * - The label is a key that each instance stores. It holds the server's name, the term and the
- *   primary's run_id.
- * - The progress counter is a key that is incremented after writes (counting.h).
- * - The "number of copies" is a key on the primary. Proxies read it: it is 2 if a write must wait
- *   for a replica, and 1 if not.
- * - `alone` is a flag in the record. It allows the primary to acknowledge writes that no replica
- *   has.
- * - An instance is fit if it can take over from the primary (fitness.h).
- * - An order is a batch of commands that changes an instance.
- * - To cut an instance is to make it a replica of port 0. The instance then refuses writes from
- *   clients, and gets none from a primary.
- * - A wish is an operator's request for a promotion.
- * - A pending spec is one that is in the tree, but has not been applied yet.
- * - A ring is "in force" if proxies use it now. An instance is "listed" if such a ring has it.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
+ * next step, carries it out, and asks again. The rules keep their memory in the case. A new
+ * coordinator starts without that memory, so the rules must keep their guarantees even if it is
+ * lost.
  *
  * Threads:   one owner.
  * Ownership: the caller owns the case and its instances.
@@ -50,8 +26,8 @@ enum {
 	INSTANCE_WHY_SIZE = 200,
 };
 
-/* What the rules remember about an instance. These notes are cleared when the run_id of the
- * instance or of the primary changes. */
+/* What the rules remember about an instance. It is cleared when the run_id of the instance or of
+ * the primary changes. */
 struct instance_memory {
 	char process[INSTANCE_PROCESS_SIZE];
 	struct replica_progress progress;
@@ -73,10 +49,10 @@ struct instance_memory {
 	 * To lock a follower out, the coordinator changes the follower's password on the primary,
 	 * and does not tell the follower (step 2 in joining.h). */
 	uint64_t sealed_us;
-	/* True while the instance replicates from the primary, or is cut. If such an instance is
-	 * removed from the spec, STEP_STANDALONE must turn it into a standalone master. */
+	/* True while the instance replicates from the primary, or is detached. If such an instance
+	 * is removed from the spec, STEP_STANDALONE must turn it into a standalone master. */
 	bool must_become_standalone;
-	bool is_unpaused; /* The instance's last order was STEP_UNPAUSE. */
+	bool is_unpaused; /* The instance's last step was STEP_UNPAUSE. */
 	/* The instance was missing data, because it had skipped writes or evicted keys. It has
 	 * since been told to do a full sync. */
 	bool has_lost_history;
@@ -117,13 +93,13 @@ struct instance {
 	/* It answers, and this coordinator has disconnected all other coordinators from it. */
 	bool is_answering;
 	bool is_in_handshake; /* it is connected, but the handshake of replica_link.h is not done */
-	/* An order is in flight or has just failed, so `view` may be out of date. */
+	/* A batch is in flight or has just failed, so `view` may be out of date. */
 	bool is_busy;
 	bool is_refusing;	     /* nothing listens on its port */
 	bool is_stalled;	     /* it is silent, but its host still acknowledges TCP packets */
 	uint64_t failing_us;	     /* since when it has not answered; 0 while it answers */
 	uint64_t failing_since_ms;   /* the same moment as Unix time, for reports */
-	char why[INSTANCE_WHY_SIZE]; /* why it does not answer, or why its last order failed */
+	char why[INSTANCE_WHY_SIZE]; /* why it does not answer, or why its last batch failed */
 	char forbidden[INSTANCE_WHY_SIZE]; /* the commands that it refuses */
 
 	struct instance_memory memory;
@@ -180,7 +156,8 @@ struct planned_switchover {
 	bool is_drained;
 	/* The target has all writes that the primary ran, even the unacknowledged ones. */
 	bool is_exact;
-	bool is_detached_in_time; /* the primary was cut before its CLIENT PAUSE could time out */
+	bool is_detached_in_time; /* the primary was detached before its CLIENT PAUSE could time out
+				   */
 	/* since when an operator's request has waited for the target to be in sync */
 	uint64_t wanted_us;
 	uint64_t failed_us;
@@ -202,7 +179,7 @@ struct counting_memory {
 	uint64_t uncounted_us; /* when a writer that does not count was last seen */
 };
 
-/* What the rules remember about the primary. These notes are cleared when the record names another
+/* What the rules remember about the primary. It is cleared when the record names another
  * primary. */
 struct case_memory {
 	char process[INSTANCE_PROCESS_SIZE]; /* the primary's run_id */
@@ -274,7 +251,7 @@ enum step_kind {
 	STEP_RECORD,
 	STEP_FORGET, /* delete the record */
 	STEP_ANSWER, /* answer the operator's request: refused if `why` is set, else done */
-	/* Orders to an instance. */
+	/* Batches of commands for an instance. */
 	STEP_DETACH,  /* become a replica of port 0 */
 	STEP_LEAD,    /* become a master */
 	STEP_GUARD,   /* allow SYNC and PSYNC only to followers; disconnect other replicas */
@@ -300,7 +277,7 @@ enum { SWITCHOVER_PAUSE_MS = 1500 };
 
 struct step {
 	enum step_kind kind;
-	/* the instance that gets the order; NULL for a write to the tree */
+	/* the instance that gets the batch; NULL for a write to the tree */
 	struct instance *instance;
 	struct instance *follower;	     /* for STEP_GRANT and STEP_NUDGE */
 	char process[INSTANCE_PROCESS_SIZE]; /* for STEP_REVOKE */

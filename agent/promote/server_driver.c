@@ -18,7 +18,7 @@ struct member {
 	struct instance instance; /* must be first */
 	struct replica_link *link;
 	char password[2 * PASSWORD_BYTES + 1];
-	/* if the order in flight is about a follower: that follower's address */
+	/* if the batch in flight is about a follower: that follower's address */
 	char about[INSTANCE_ADDRESS_SIZE];
 	uint64_t needed_us; /* when it was last in a ring, a spec or the record */
 };
@@ -120,8 +120,8 @@ static void member_free(struct member *m)
 }
 
 /* Drop the instances that are no longer needed. An instance is needed if a ring, the spec or the
- * record names it. A removed replica stays a little longer, so that it can be detached from the
- * primary. */
+ * record names it. A removed replica stays a little longer, so that it can be made a standalone
+ * master. */
 static void keep_needed_instances(struct server_driver *s)
 {
 	struct server_case *c = &s->c;
@@ -134,8 +134,8 @@ static void keep_needed_instances(struct server_driver *s)
 		struct instance *instance = c->instances[i];
 		struct member *m = member_of(instance);
 		if (instance->is_listed || instance->is_wanted) m->needed_us = now_us;
-		/* Detaching needs the command REPLICAOF, which a Redis refuses while it loads data.
-		 * So keep a removed replica until it has finished loading. */
+		/* That needs the command REPLICAOF, which a Redis refuses while it loads data. So
+		 * keep a removed replica until it has finished loading. */
 		if (instance->memory.must_become_standalone && instance->is_answering &&
 		    instance->view.is_loading)
 			m->needed_us = now_us;
@@ -259,8 +259,8 @@ static void on_judge(int fd, short what, void *owner)
 	if (s->is_waiting) return;
 	keep_needed_instances(s);
 	s->c.now_us = clock_now_us();
-	/* This loop ends, because each order makes its instance busy, and the rules give no order
-	 * to a busy instance. */
+	/* This loop ends, because each batch makes its instance busy, and the rules have no step
+	 * for a busy instance. */
 	while (!s->is_waiting && rules_next(&s->c, &step)) {
 		s->is_waiting = step.instance == NULL;
 		if (s->is_waiting) s->events.on_write(s->events.ctx, s, &step);

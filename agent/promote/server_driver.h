@@ -4,18 +4,9 @@
  * Each server has a driver with its own connections and timers. So servers never wait for each
  * other, or for the coordinator's other work.
  *
- * Terms:
- * - The server consists of a Redis primary and its replicas. Each is an instance (`struct copy`).
- * - The rules (rules.h) choose the next step, without I/O. A step is either a write to the tree, or
- *   an order: a batch of commands that changes an instance.
- * - The case (server_case.h) is all that the rules know about the server.
- * - The record is the server's entry in the tree. The record names the primary, and the replicas
- *   that follow that primary (the followers).
- * - A plan gives the driver the server's instances and settings.
- *
  * Threads:   the event loop's thread. Callbacks come from timers, and must not free the driver.
  * Ownership: a plan is copied. The leadership and settings.former must outlive the driver.
- * Errors:    an order that fails is tried again; the case has the reason.
+ * Errors:    a batch that fails is tried again; the case has the reason.
  */
 #ifndef TWINRING_AGENT_PROMOTE_SERVER_DRIVER_H
 #define TWINRING_AGENT_PROMOTE_SERVER_DRIVER_H

@@ -1,4 +1,4 @@
-/* step_commands.c - turns a step into Redis commands. step_commands.h defines the terms. */
+/* step_commands.c - turns a step into Redis commands. */
 #include "agent/promote/step_commands.h"
 
 #include <stdio.h>
@@ -281,8 +281,8 @@ void step_commands_write(const struct server_case *c, const struct step *step,
 	case STEP_ANSWER: break;
 	case STEP_DETACH:
 		make_replica(&step->instance->view, out, "127.0.0.1", 0);
-		/* In a planned promotion, the old primary is first paused and then cut. End that
-		 * pause, so that the blocked writes get -READONLY now. */
+		/* In a planned promotion, the old primary is first paused and then detached. End
+		 * that pause, so that the blocked writes get -READONLY now. */
 		if (step->instance == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
 		break;
 	case STEP_LEAD:

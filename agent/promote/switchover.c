@@ -1,4 +1,4 @@
-/* switchover.c - a planned promotion. switchover.h defines the terms. */
+/* switchover.c - a planned promotion. */
 #include "agent/promote/switchover.h"
 
 #include <stdio.h>
@@ -26,7 +26,7 @@ enum {
 	TARGET_POLL_MS = 50,
 };
 
-/* True if the primary refuses writes, and `copy` has all of the primary's data. A primary that
+/* True if the primary refuses writes, and `instance` has all of the primary's data. A primary that
  * refuses writes also refuses to sync replicas, so a replica's lag cannot be measured. Compare the
  * data instead. */
 static bool has_all_of_sick_primary(const struct server_case *c, const struct instance *instance)
@@ -140,7 +140,7 @@ bool switchover_begin(struct server_case *c, struct step *out)
 	return can_take_over(c, target, IN_SYNC_US) && start(c, target, out);
 }
 
-/* Abort the switchover. If the primary is already cut, healthy_primary.c makes it a master
+/* Abort the switchover. If the primary is already detached, healthy_primary.c makes it a master
  * again. */
 static bool undo(struct server_case *c, struct instance *primary, const char *why, struct step *out)
 {
@@ -177,8 +177,8 @@ static struct primary_record record_of(const struct server_case *c, const struct
 	return next;
 }
 
-/* The last steps: cut the followers, check the target's data, and record the target as the primary.
- * The old primary is already cut, so its data is final. */
+/* The last steps: detach the followers, check the target's data, and record the target as the
+ * primary. The old primary is already detached, so its data is final. */
 static bool finish(struct server_case *c, struct instance *primary, struct instance *target,
 		   struct step *out)
 {
@@ -193,9 +193,10 @@ static bool finish(struct server_case *c, struct instance *primary, struct insta
 	if (target->is_busy || !replica_view_is_detached(&target->view)) return false;
 	/* The target caught up while the primary was paused (`is_exact`). But the pause expires by
 	 * itself after SWITCHOVER_PAUSE_MS, and the primary then runs writes again.
-	 * - If the primary was cut before the pause expired, the target has every write. The
+	 * - If the primary was detached before the pause expired, the target has every write. The
 	 *   primary's offset may still be higher, but only because of replication pings.
-	 * - If the primary was cut later, the target must have reached the primary's offset. */
+	 * - If the primary was detached later, the target must have reached the primary's
+	 *   offset. */
 	const bool has_every_write =
 	    h->is_exact &&
 	    (h->is_detached_in_time || target->view.role.offset >= primary->view.role.offset);

@@ -1,24 +1,10 @@
 /* switchover.h - the rules of a planned promotion, which loses no write.
  *
- * Terms:
- * - A server consists of a Redis primary and its replicas. Each of these is an instance ("copy" in
- *   the code).
- * - A server's record is its entry in the tree. The record names the primary, and the replicas that
- *   follow that primary.
- * - The recorded primary is the instance that the record names as the primary.
- * - A follower is a replica that is listed in the server's record.
- * - A replica confirms a write when it acknowledges that write to the primary, so that WAIT counts
- *   it.
- * - An instance is fit if its settings, version and disk allow it to take over from the primary.
- * - A follower is in sync if it is fit, lags little, and confirms writes in time.
- * - To cut an instance is to make it a replica of port 0. The instance then refuses writes from
- *   clients, and gets none from a primary.
- *
  * The target is the follower that is to become the primary. The primary pauses its writes until the
- * target has reached the same replication offset. Then the coordinator cuts the primary and the
+ * target has reached the same replication offset. Then the coordinator detaches the primary and the
  * followers, and writes the target into the record as the new primary. Suppose that the coordinator
- * fails between the cut and that write. The next coordinator then finds that the recorded primary
- * is cut, makes that instance a master again, and starts over.
+ * fails between the detaching and that write. The next coordinator then finds that the recorded
+ * primary is detached, makes that instance a master again, and starts over.
  *
  * A planned promotion, or "switchover", begins at an operator's request. It also begins if the
  * primary:

@@ -1,10 +1,9 @@
 /* cluster_watch.h - find the nodes and slots of a Redis Cluster, and keep them up to date.
  *
- * Terms:
- * - The map says which nodes exist and which node owns each slot.
- * - A seed is an address from the pool's configuration, through which the watch finds the nodes.
- * - A move is the migration of a slot to another node.
- * - Signs are values that are cheap to query and reveal a change of the map (cluster_signs.h).
+ * The map says which nodes exist and which node owns each slot. A seed is an address from the
+ * pool's configuration, through which the watch finds the nodes. A move is the migration of a slot
+ * to another node. Signs are values that are cheap to query and reveal a change of the map
+ * (cluster_signs.h).
  *
  * The watch has one connection to each node. While no node answers, it also connects to each seed.
  * Every second it polls the signs of one primary, in round-robin order. It also polls each primary

@@ -1,9 +1,8 @@
 /* primary_search.h - find out which address of a server is its primary, and keep that up to date.
  *
- * Here a server consists of several Redis instances: a primary and its replicas. The code calls an
- * instance a "copy". The search polls the Sentinels and every address of every instance, over
- * connections that stay open. It normally polls once every `interval_ms`. After a failure, and as
- * long as no primary answers, it polls every SEARCH_HURRY_MS.
+ * The search polls the Sentinels and every address of every instance, over connections that stay
+ * open. It normally polls once every `interval_ms`. After a failure, and as long as no primary
+ * answers, it polls every SEARCH_HURRY_MS.
  *
  * A "master" is any instance that reports this role. The primary is the one master that we choose.
  * The "label" is a Redis key that the coordinator writes on the primary. The label holds the

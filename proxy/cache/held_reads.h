@@ -10,10 +10,9 @@
  *
  * To verify this, a held read first waits until the server has answered the client's earlier reads,
  * and has returned the uncached keys. Then the read waits for the answer to a PING on the
- * connection that carries the server's invalidations (server/tracking/report_link.h; the code calls
- * invalidations "reports"). The answer to the PING proves that all earlier invalidations have
- * arrived. If the cache entry still exists after the PING, it has not been invalidated, and the
- * client gets the cached value.
+ * connection that carries the server's invalidations (server/tracking/report_link.h). The answer to
+ * the PING proves that all earlier invalidations have arrived. If the cache entry still exists
+ * after the PING, it has not been invalidated, and the client gets the cached value.
  *
  * If the entry is gone, the read is *released*: it goes to the server. The server may have answered
  * the client's later reads already, and those replies could be older than the reply to the released

@@ -1,10 +1,7 @@
-/* Decides for each read whether the cache answers it. Terms:
- * - A report is an invalidation from Redis. Reports come on a separate connection, the link. The
- *   answer to a PING on the link proves that all earlier reports have arrived. PINGs are numbered.
- * - A stamp is a counter that changes when a write goes through this proxy (shared/write_stamps.h).
- * - A fetch is the request with which the cache fills an entry (cache_fetch.h).
- * - A held read waits until its cached values are known to be current (held_reads.h).
- * - A lane is the id of a client. */
+/* Decides for each read whether the cache answers it.
+ *
+ * A report is an invalidation from Redis. Reports come on a separate connection, the link. The
+ * answer to a PING on the link proves that all earlier reports have arrived. PINGs are numbered. */
 #include "proxy/cache/local_cache.h"
 
 #include "proxy/cache/cache_fetch.h"

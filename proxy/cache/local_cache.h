@@ -8,7 +8,7 @@
  * - No write of its key has gone through this proxy since the entry was fetched
  *   (shared/write_stamps.h).
  * - Neither `max_age_ms` nor the key's TTL has expired, and no delayed `flush_all` is due.
- * - Redis: the server's invalidations (the code says "reports") are arriving.
+ * - Redis: the server's invalidations are arriving.
  * - Redis: all invalidations caused by scripts sent through this proxy have arrived.
  * - Redis: the entry is not older than the client's other replies in the same MGET or pipeline
  *   (held_reads.h).

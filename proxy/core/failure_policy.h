@@ -6,11 +6,8 @@
  * policy rather than the pool's options. Only the timeouts come directly from the options.
  * tests/unit/proxy/test_failure_policy.c generates the manual's table from the rows.
  *
- * Terms:
- * - A *probe* is a request to a server that is marked down. It tests whether the server is back.
- * - A server is *silent* while it owes a reply and sends nothing.
- * - The *gutter* is the other servers of the pool, which stand in for a server that is down.
- * - A *late write* has timed out, but the server may still run it.
+ * A server is *silent* while it owes a reply and sends nothing. A *late write* has timed out, but
+ * the server may still run it.
  *
  * Threads:   any; a policy does not change.
  * Ownership: a policy is part of its pool.

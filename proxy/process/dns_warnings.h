@@ -14,8 +14,8 @@
 #include "proxy/process/state.h"
 
 /* Returns {POOL: TEXT}. A pool is listed if its servers cannot be updated from DNS (option `dns`),
- * or if the lookups of a server's host name have been failing for some time. The code calls such a
- * name "overdue" (snapshot/addresses.h). */
+ * or if the lookups of a server's host name have been failing for some time. Such a name is
+ * "overdue" (snapshot/addresses.h). */
 json_t *dns_warnings(const struct proxy *p);
 
 #endif

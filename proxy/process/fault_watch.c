@@ -83,7 +83,7 @@ static void check_rack(const struct config *config, const struct server_pool *po
 	json_decref(report);
 }
 
-/* --- looking ------------------------------------------------------------------------------- */
+/* --- checking ------------------------------------------------------------------------------ */
 
 static void log_change(const char *pool, const char *server, enum fault was, enum fault is)
 {

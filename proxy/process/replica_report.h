@@ -1,5 +1,5 @@
 /* replica_report.h - shows operators which instance of each Redis server this proxy considers the
- * primary. The instances ("copies") of a server are its primary and its replicas.
+ * primary.
  *
  * Threads:   main only.
  * Ownership: the server's entry in the statistics owns its report.

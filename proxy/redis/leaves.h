@@ -22,7 +22,7 @@ struct scan_leaves {
 void scan_leaf(const struct route *leaf, void *ctx);
 
 /* The server `leaf` has listed `key` in its reply to `req`. Returns true if the server has only a
- * leftover copy: the key has moved to another server, and the coordinator will delete it from
+ * stale copy: the key has moved to another server, and the coordinator will delete it from
  * `leaf`. */
 bool leaf_has_stale_copy(const struct route *leaf, const struct request *req, struct slice key);
 

@@ -1,4 +1,4 @@
-/* Retries requests at the next primary. failover_policy.h defines the terms. */
+/* Retries requests at the next primary. */
 #include "proxy/retry/failover_policy.h"
 
 #include <sys/param.h>

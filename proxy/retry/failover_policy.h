@@ -1,12 +1,7 @@
 /* failover_policy.h - the retry policy for a Redis server with replicas. The policy sends each
  * request to the newest known primary, so that requests survive a failover.
  *
- * Terms:
- * - A *try* is a copy of a client's request. The retry queue (queue.h) sends the try, and keeps the
- *   original as an *entry*.
- * - A *pop* is a command that removes elements and returns them, such as LPOP.
- * - A *poll* is a pop that the proxy sends on behalf of a blocking command, such as BLPOP.
- * - A *view* is a worker's snapshot of the topology, together with its connections.
+ * A *poll* is a pop that the proxy sends on behalf of a blocking command, such as BLPOP.
  *
  * The reply to a write is normally delivered only after a replica has confirmed that it has the
  * write too (server/conn/conn_confirm.h). If that confirmation fails:

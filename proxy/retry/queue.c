@@ -1,4 +1,4 @@
-/* The retry queue. queue.h defines the terms, and README.md has the rules. */
+/* The retry queue. README.md has the rules. */
 #include "proxy/retry/queue.h"
 
 #include <stdlib.h>

@@ -4,13 +4,11 @@
  * The queue keeps the requests' bytes, their order, their deadlines, and the pauses between
  * retries. README.md has the rules.
  *
- * Terms:
- * - An *entry* is one request in a queue.
- * - A *try* is a copy of that request. The queue sends only tries, and keeps the original.
- * - A *policy* (struct retry_policy) chooses where a try goes, and interprets the try's answer.
- * - The *gate* (gate.h) holds a try back as long as the server could not run it at once.
- * - A *review* checks all entries of a queue for timeouts, and for clients that have disconnected.
- * - A *view* is a worker's snapshot of the topology, together with its connections.
+ * An *entry* is one request in a queue. A *try* is a copy of that request. The queue sends only
+ * tries, and keeps the original. A *policy* (struct retry_policy) chooses where a try goes, and
+ * interprets the try's answer. The *gate* (gate.h) holds a try back as long as the server could not
+ * run it at once. A *review* checks all entries of a queue for timeouts, and for clients that have
+ * disconnected.
  *
  * Threads:   the worker's own.
  * Ownership: the queue holds its requests (request_hold()). A request's bytes are in its member

@@ -17,9 +17,9 @@ enum {
 	TARGET_US = 1000000,
 };
 
-/* An entry (a queued request) has a "doubt" if it is a script whose reply looks like a redirection,
- * and the check has not been answered yet. Either the node has really redirected the script, or the
- * script has run and returned that text. */
+/* The reply to a script that looks like a redirection, as long as the check has not been answered.
+ * Either the node has really redirected the script, or the script has run and returned that
+ * text. */
 struct unverified_redirect {
 	struct scratch reply, check;
 	uint64_t node; /* pool_server.id of the node that sent the reply */
@@ -95,7 +95,8 @@ static void unverified_free(struct unverified_redirect *unverified)
 	free(unverified);
 }
 
-/* Remove the entry's doubt and return it. The caller frees the result, which may be NULL. */
+/* Remove the entry's unverified reply and return it. The caller frees the result, which may be
+ * NULL. */
 static struct unverified_redirect *entry_take_unverified(struct slot_entry *e)
 {
 	struct unverified_redirect *unverified = e->unverified;

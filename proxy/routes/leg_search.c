@@ -1,4 +1,4 @@
-/* Finds the path (the "way") of each key through a route tree. leg_search.h defines the terms. */
+/* Finds the path (the "way") of each key through a route tree. */
 #include "proxy/routes/leg_search.h"
 
 #include <stdlib.h>

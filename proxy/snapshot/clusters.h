@@ -1,14 +1,10 @@
 /* clusters.h - monitors each pool that is a Redis Cluster, and keeps its list of servers up to
  * date.
  *
- * Terms:
- * - A topology describes all pools. A snapshot is built from it, and the workers route by the
- *   snapshot.
- * - The seeds of a Cluster are the nodes that the configuration lists as the pool's servers.
- * - A watch (struct cluster_watch) polls the Cluster for its map of nodes and slots. The watch
- *   survives changes of the topology.
- * - A plan (cluster_plan.h) describes that map as a pool, whose servers are the primaries.
- *   Snapshots have these servers instead of the seeds.
+ * The seeds of a Cluster are the nodes that the configuration lists as the pool's servers. A watch
+ * (struct cluster_watch) polls the Cluster for its map of nodes and slots. The watch survives
+ * changes of the topology. A plan (cluster_plan.h) describes that map as a pool, whose servers are
+ * the primaries. Snapshots have these servers instead of the seeds.
  *
  * Threads:   main only.
  * Ownership: borrows the loop, the addresses and `ctx` until clusters_free().

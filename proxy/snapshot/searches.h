@@ -1,12 +1,7 @@
 /* searches.h - keeps track of the primary of each Redis server that has replicas.
  *
- * Terms:
- * - A server's instances are its primary and its replicas.
- * - A search (common/client/primary_search.h) polls the instances of one server to find its
- *   primary. A search has settled when every instance has answered or failed once.
- * - Each server has a *term*, as in Raft: a number that rises when a new primary is promoted.
- * - A topology describes all pools. A snapshot is built from the topology and from the searches'
- *   results, and the workers route by the snapshot.
+ * A search (common/client/primary_search.h) polls the instances of one server to find its primary.
+ * A search has settled when every instance has answered or failed once.
  *
  * A search survives reloads and new topologies, so it remembers the highest term that it has seen.
  *

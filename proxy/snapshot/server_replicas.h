@@ -1,8 +1,7 @@
 /* server_replicas.h - puts the primary and the readable replicas of a Redis server into a snapshot,
  * the form of the configuration that the workers use.
  *
- * The data comes from the server's search (searches.h), which polls the server's instances. An
- * instance is the primary or a replica; the code calls it a "copy".
+ * The data comes from the server's search (searches.h), which polls the server's instances.
  *
  * Threads:   main only.
  * Ownership: the server owns its `copy` and its replicas until server_replicas_fini().

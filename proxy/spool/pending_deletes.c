@@ -1,4 +1,4 @@
-/* The table of pending deletes. pending_deletes.h defines the terms. */
+/* The table of pending deletes. */
 #include "proxy/spool/pending_deletes.h"
 
 #include <pthread.h>

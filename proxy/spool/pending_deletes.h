@@ -152,7 +152,7 @@ bool pending_deletes_are_empty(struct pending_deletes *all);
 bool pending_deletes_write(struct pending_deletes *all, int fd);
 /* Add a pending delete that another process has recorded. */
 void pending_deletes_adopt(struct pending_deletes *all, const struct pending_record *record);
-/* Note in the file that it now has all deletes of that process. */
+/* Record in the file that it now has all deletes of that process. */
 void pending_deletes_add_process(struct pending_deletes *all, const char *process);
 
 #endif

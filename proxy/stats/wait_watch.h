@@ -21,12 +21,12 @@ enum wait_cause : uint8_t {
 };
 
 struct wait_watch {
-	enum wait_cause
-	    recorded;	       /* atomic: of the latest confirmation by WAIT since the last look */
+	/* atomic: of the latest confirmation by WAIT since the last check */
+	enum wait_cause recorded;
 	enum wait_cause cause; /* WAIT_WITHOUT_CAUSE until the slow path has lasted for long */
 	uint64_t since_ms;     /* Unix time of the first of those confirmations; 0: there is none */
 	uint64_t recorded_ms;
-	uint64_t messages, waits; /* the counters at the last look */
+	uint64_t messages, waits; /* the counters at the last check */
 };
 
 static inline void wait_watch_record(struct wait_watch *w, enum wait_cause cause)

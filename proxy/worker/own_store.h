@@ -1,7 +1,7 @@
 /* own_store.h - makes /readyz fail while the proxy's local server is unreachable.
  *
- * This applies when the proxy runs as a Dynomite node. The *local server* is the one Redis or
- * memcached that the node is in front of; the code calls it the "own store".
+ * This applies when the proxy runs as a Dynomite node. The *local server*, or own store, is the one
+ * Redis or memcached that the node is in front of.
  *
  * Threads:   the worker's own. The main thread may call own_store_is_away().
  * Ownership: the state is worker.own_store.

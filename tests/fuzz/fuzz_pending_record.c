@@ -1,4 +1,5 @@
-/* Any bytes as the notes of a dead proxy: never a crash, and each record is written as it was read.
+/* Any bytes as the pending deletes of a dead proxy: never a crash, and each record is written as it
+ * was read.
  */
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
-/* Any bytes as each reply that the coordinator reads from a copy of a server: never a crash, the
- * lists keep their bounds, and the texts end. */
+/* Any bytes as each reply that the coordinator reads from an instance of a server: never a crash,
+ * the lists keep their bounds, and the texts end. */
 #include <stdlib.h>
 #include <string.h>
 

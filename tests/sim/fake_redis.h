@@ -51,7 +51,7 @@ void set_replies(uint32_t index, const char *const *list);
 		ck_assert_str_eq((log).p, commands); \
 		scratch_clear(&(log));               \
 	} while (0)
-/* Since the last look, the instance has answered exactly these commands of clients. */
+/* Since the last check, the instance has answered exactly these commands of clients. */
 #define answered(index, commands)     expect_log(instances[index].log, commands)
 /* The same for the proxy's own commands. These have at most two words, and no ids. */
 #define answered_own(index, commands) expect_log(instances[index].own_log, commands)

@@ -359,7 +359,7 @@ START_TEST(a_moving_key_gets_no_gutter_but_its_delete_is_kept)
 	ck_assert_uint_eq(sim_pool_metric(POOL_gutter_requests), 0);
 	sim_swap("memcached", 3, GUTTER, "");
 	sim_pass_ms(300);
-	/* One for its own note, and one for that of the old server. */
+	/* One for its own pending delete, and one for that of the old server. */
 	sim_expect(sim_server(2), "delete %s\r\ndelete %s\r\n", key, key);
 	sim_stop();
 }

@@ -1,7 +1,8 @@
-/* The rules of proxy/retry at random, against a model of one Redis. Two copies share their data, as
- * if every promotion were a planned one. Each client writes rising numbers to a key of its own, and
- * reads that key. A writer behind the proxy's back raises two more keys together, which all clients
- * read. The rounds take turns with replica reads and the local cache. SIM_SEED=n plays one. */
+/* The rules of proxy/retry at random, against a model of one Redis. Two instances share their data,
+ * as if every promotion were a planned one. Each client writes rising numbers to a key of its own,
+ * and reads that key. A writer behind the proxy's back raises two more keys together, which all
+ * clients read. The rounds take turns with replica reads and the local cache. SIM_SEED=n plays
+ * one. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -346,7 +347,7 @@ static void give_up(struct model_client *c)
 	c->session++;
 }
 
-/* No read of a pipeline is older than the one before it, unless another copy answers it. */
+/* No read of a pipeline is older than the one before it, unless another instance answers it. */
 static void check_shared_reads(const struct model_client *c)
 {
 	const struct op *last = NULL;

@@ -1,8 +1,8 @@
-/* Spares the tests most of libcheck's notes about assertions that hold.
+/* Spares the tests most of libcheck's marks about assertions that hold.
  *
- * libcheck writes each such note to a file, with a system call, to say "after this point" if the
+ * libcheck writes each such mark to a file, with a system call, to say "after this point" if the
  * test crashes later. In loops that costs more than the test itself. So each line gets only its
- * first notes. An assertion that fails does not come here, and always names its own line.
+ * first marks. An assertion that fails does not come here, and always names its own line.
  *
  * The Makefile links each test program with --wrap=_mark_point, which gives these names. */
 

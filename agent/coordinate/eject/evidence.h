@@ -9,10 +9,7 @@
  * brief vote is ignored as long as the gutter (the fallback cache on the other servers) can serve
  * all requests for that server, on all hosts.
  *
- * Terms:
- * - A member is a server of the pool's ring, or of the next ring during a transition.
- * - The mirror is the agent's cache of the tree's nodes. It is filled asynchronously.
- * - A pass is one run of the coordinator over its pools, after a change in the tree or a timer.
+ * A member is a server of the pool's ring, or of the next ring during a transition.
  *
  * Threads:   the agent's loop.
  * Ownership: struct evidence borrows from the members and the mirror, so it is valid for one pass.

@@ -1,12 +1,5 @@
 /* replicas.h - tells a pool's promoter (agent/promote) which servers have replicas.
  *
- * Terms:
- * - A pending spec is one that is in the tree, but has not been applied yet. The options in force
- *   are those of the spec that was applied last.
- * - An instance is one Redis of a server: its primary or a replica.
- * - A server's record is its entry in the tree, which names the primary and its replicas.
- * - A pass is one run of the coordinator over the pool.
- *
  * The promoter sets up replication and promotes replicas. It runs one state machine, a "driver",
  * for each server with replicas. The drivers have their own timers. This module only supplies their
  * input: the votes of the nannies (agents that probe servers), and the servers in the pool's rings

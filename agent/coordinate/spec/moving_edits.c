@@ -196,7 +196,7 @@ void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
 	next.step++;
 	next.replicas = pool_replication_setting(&e->rings[RING]) != NULL ||
 			pool_replication_setting(&e->rings[NEXT]) != NULL;
-	/* When the mover writes the mark, it also notes each target's identity. That is the term
+	/* When the mover writes the mark, it also records each target's identity. That is the term
 	 * (promotion number) if the target has replicas, and otherwise its run_id. A target that
 	 * gets its first replica, or loses its last, needs the other kind of identity. So make the
 	 * mover write the mark again. */

@@ -1,13 +1,6 @@
 /* moving_edits.h - applies two kinds of edits of a pool's spec while a transition is running:
  * changes to a server's list of replicas, and to the option `local_cache`.
  *
- * Terms:
- * - The mover is the part of the coordinator that copies keys to their new servers, the targets.
- * - The mark is a key on each Redis server that holds the transition's epoch and phase.
- * - The options in force are those of the spec that was applied last.
- * - A pass is one run of the coordinator over the pool.
- * - A step is a write of the pool's state that all agents must then apply.
- *
  * Most edits of a spec wait until a running transition has ended. Edits of replicas must not wait,
  * because the transition itself may be waiting for a replica. So the coordinator copies these edits
  * from the spec into both the old and the new ring, in one step. The rest of the spec waits.

@@ -1,6 +1,6 @@
 /* survey_warnings.h - writes the text of the warnings about a transition's Redis servers. These
- * warnings ("notes") do not block the transition. They are about missing features, and differences
- * between the servers.
+ * warnings do not block the transition. They are about missing features, and differences between
+ * the servers.
  *
  * The input comes from the survey, which checks each server before keys move (survey.h). The
  * functions are pure.
@@ -14,8 +14,8 @@
 
 enum { SURVEY_WARNINGS_MAX = 1600 };
 
-/* Append the notes to the text in `out`, separated by newlines. Each kind of note appears at most
- * once, for the first server that it applies to. `store` is true for a storage pool. */
+/* Append the warnings to the text in `out`, separated by newlines. Each kind of warning appears at
+ * most once, for the first server that it applies to. `store` is true for a storage pool. */
 void survey_warnings(const struct surveyed *servers, uint32_t count, bool store,
 		     char out[SURVEY_WARNINGS_MAX]);
 /* The lines from survey_warnings() as a JSON array; a new reference. */

@@ -3,10 +3,7 @@
  * A command is listed only if it works in the transition's present phase and direction: forwards,
  * or backwards after an abort.
  *
- * Terms:
- * - A job is the work that the present phase does on the servers, such as moving keys.
- * - A target is a server that receives keys.
- * - A "lost" server is one that the transition has given up. The transition continues without it.
+ * A "lost" server is one that the transition has given up. The transition continues without it.
  *
  * Threads:   any; the function is pure.
  * Ownership: the facts are borrowed; the result is a new reference.

@@ -1,11 +1,4 @@
-/* cmd_racks.c - twinringctl copies: compares and repairs the data in racks.
- *
- * Terms (../repair/racks.h has more):
- * - A rack is a pool that holds one replica of every key. A node is one server of a rack.
- * - A pass is one scan of the keys of all racks.
- * - The source is the rack whose values a repair copies to the others.
- * - To fill a node means to copy its keys from other racks, after it has started empty.
- * - A reported key is one that the proxies' automatic repair (healing) could not resolve. */
+/* cmd_racks.c - twinringctl copies: compares and repairs the data in racks. */
 #include <stdlib.h>
 #include <string.h>
 

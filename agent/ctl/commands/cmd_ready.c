@@ -67,7 +67,7 @@ static bool serves(const struct known_server *s, const struct redis_query *look,
 		strcmp(s->record.primary.process, look->role.process) == 0);
 }
 
-/* True if the instance is a replica that is in sync. `copy` is its entry in the coordinator's
+/* True if the instance is a replica that is in sync. `instance` is its entry in the coordinator's
  * report. `look` is the instance's own reply. Both must agree, because the instance may have
  * restarted since the report. */
 static bool is_in_step(const struct known_server *s, const struct redis_query *look,

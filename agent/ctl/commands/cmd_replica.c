@@ -19,7 +19,7 @@ struct replica_change {
 	const struct ctl_command *command;
 	const char *server;
 	struct replica_spec copy;
-	/* The address of `copy`, in the form that the coordinator's reports use. */
+	/* The address of `instance`, in the form that the coordinator's reports use. */
 	const char *address;
 	/* Applies the change to *s, or prints why it is refused. The array of replicas in *s has
 	 * room for one more entry. */

@@ -202,8 +202,8 @@ static void print_table(const json_t *servers)
 	table_print(&t, "");
 }
 
-/* Record that the message `text` applies to `server`. Takes ownership of `text`. `notes` maps each
- * message to the names of its servers, so that each message is printed only once. */
+/* Record that the message `text` applies to `server`. Takes ownership of `text`. `messages` maps
+ * each message to the names of its servers, so that each message is printed only once. */
 static void record_server(json_t *messages, json_t *text, const json_t *server)
 {
 	const char *key = json_string_value(text);

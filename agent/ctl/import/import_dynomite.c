@@ -201,8 +201,8 @@ enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_f
 /* --- are the racks equal? ------------------------------------------------------------------ */
 
 /* Make a pool that describes one rack of the storage pool `store`. The rack has one Redis of each
- * server, and `copy` selects which: 0 is the primary, and 1 or more is a replica. The caller frees
- * out->servers. */
+ * server, and `instance_index` selects which: 0 is the primary, and 1 or more is a replica. The
+ * caller frees out->servers. */
 static void pool_of_rack(const struct pool_spec *store, uint32_t instance_index,
 			 struct pool_spec *out)
 {

@@ -111,7 +111,7 @@ static bool memcached_list(struct listing *l, uint32_t wanted, listed_fn fn, voi
 	return true;
 }
 
-/* --- looking ------------------------------------------------------------------------------- */
+/* --- checking ------------------------------------------------------------------------------ */
 
 static bool key_is_text(struct slice key)
 {

@@ -1,17 +1,5 @@
 /* racks.h - the racks that a repair works on, with their rings and nodes.
  *
- * Terms of this folder:
- * - rack: a pool that has one copy of every key. A "site" is a group of racks.
- * - node: one server of a rack. As in Dynomite, the server may have its own proxy in front of it.
- *   A key's "owner" is the node where the rack's ring puts it.
- * - pass: one scan of all keys of all racks (sweep.h).
- * - source: the rack whose value a repair copies to the others.
- * - filling: the state of a node that started empty, and does not have all its keys yet.
- * - hint, report, flag: records of missed writes (hints.h). The proxies' automatic repair (healing)
- *   keeps them in the servers. A hint or a report says that a rack has missed a write of one key. A
- *   flag names no key. If a server holds a flag for rack R, then R may have missed a write of any
- *   key on that server.
- *
  * Threads:   one; racks_connect() blocks.
  * Ownership: pools are borrowed, and must outlast the racks.
  * Errors:    in racks->links.why.

@@ -57,7 +57,7 @@ void redis_ask_script(struct store_link *link, const char *script, const char *c
 	scratch_fini(&request);
 }
 
-/* --- listing and looking ------------------------------------------------------------------- */
+/* --- listing and checking ------------------------------------------------------------------ */
 
 static bool redis_count(struct rack_node *node, uint64_t *keys_out)
 {
@@ -338,7 +338,7 @@ static bool transaction_try(struct rack_node *target, struct key_repair *repairs
 	return has_run;
 }
 
-/* How many of the orders fit into one transaction. A key that changes often gets a transaction of
+/* How many of the repairs fit into one transaction. A key that changes often gets a transaction of
  * its own. */
 static size_t transaction_length(const struct key_repair *repairs, size_t most)
 {

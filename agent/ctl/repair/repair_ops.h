@@ -43,8 +43,8 @@ struct rack_check {
 	struct rack_state *state_out;
 };
 
-/* An order to copy one key from `source` to a target node. If the source does not have the key, the
- * order deletes the key from the target. */
+/* A request to copy one key from `source` to a target node. If the source does not have the key,
+ * the repair deletes the key from the target. */
 struct key_repair {
 	struct slice key;
 	struct rack_node *source;
@@ -64,8 +64,8 @@ struct repair_ops {
 	bool (*list)(struct listing *l, uint32_t wanted, listed_fn fn, void *ctx);
 	bool (*check)(struct links *links, const struct rack_check *checks, size_t count,
 		      enum check_depth depth);
-	/* Carry out the orders. It never overwrites what a client has written to `target` after the
-	 * source was read. */
+	/* Carry out the repairs. It never overwrites what a client has written to `target` after
+	 * the source was read. */
 	bool (*copy)(struct rack_node *target, struct key_repair *repairs, size_t count,
 		     uint32_t tolerance_ms);
 };

@@ -1,5 +1,4 @@
-/* sweep.c - compares and repairs the keys of racks. In identifiers, a "look" is one check of a
- * key. */
+/* sweep.c - compares and repairs the keys of racks. */
 #include "agent/ctl/repair/sweep.h"
 
 #include <stdlib.h>

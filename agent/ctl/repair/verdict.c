@@ -1,4 +1,4 @@
-/* verdict.c - chooses the rack with the right value of a key. verdict.h defines the terms. */
+/* verdict.c - chooses the rack with the right value of a key. */
 #include "agent/ctl/repair/verdict.h"
 
 #include <stdlib.h>

@@ -6,16 +6,9 @@
  * and gathers the evidence that the rule needs. If the evidence does not prove which rack is right,
  * the racks vote. This module then decides whether the vote's result is safe enough for a repair.
  *
- * Terms (hints.h has more):
- * - A rack is a pool that holds one replica of every key. A site is a group of racks.
- * - A hint says that a rack has missed a write to a key. The hint's "holder" is the server that
- *   stores the hint.
- * - A report is a hint that healing could not resolve.
- * - A flag is a hint that names no key. It says that a rack may have missed a write to any key of
- *   the holder.
- * - Sampling (sample.h) finds servers that have lost their data. It takes some keys from the other
- *   racks, and checks whether the server has them too. A server that has lost its data must be
- *   "filled": its keys are copied from the other racks.
+ * Sampling (sample.h) finds servers that have lost their data. It takes some keys from the other
+ * racks, and checks whether the server has them too. A server that has lost its data must be
+ * "filled": its keys are copied from the other racks.
  *
  * Threads:   one; calls block.
  * Ownership: everything is borrowed for the call.

@@ -11,7 +11,7 @@
 #include "agent/ctl/ctl.h"
 #include "agent/view/peaks.h"
 
-/* Print a note for each server that has too little memory or is very busy. With --dry-run, also
+/* Print a warning for each server that has too little memory or is very busy. With --dry-run, also
  * print the expected peak of every server. `spec` is the spec after the change. */
 void peak_warnings(const struct ctl *c, const char *pool, const struct spec *spec,
 		   const struct peaks *peaks);

@@ -15,7 +15,7 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 	return server != NULL && pool_is_coordinated(pool) && server_is_replicated(pool, server);
 }
 
-/* `looks` are the instances of one server. */
+/* `queries` are the instances of one server. */
 static bool check_server(const struct redis_query *queries, struct err_at *why_out)
 {
 	const uint32_t count = server_instance_count(queries->server);
@@ -37,7 +37,7 @@ static bool check_server(const struct redis_query *queries, struct err_at *why_o
 	return !found;
 }
 
-/* Query the instances in `looks`. The instances of one server must be adjacent. */
+/* Query the instances in `queries`. The instances of one server must be adjacent. */
 static bool check_servers(const struct pool_spec *pool, struct redis_query *queries, uint32_t count,
 			  struct err_at *why_out)
 {

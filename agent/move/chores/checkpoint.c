@@ -1,4 +1,4 @@
-/* checkpoint.c - frees memory during a move. checkpoint.h defines the terms. */
+/* checkpoint.c - frees memory during a move. */
 #include "agent/move/chores/checkpoint.h"
 
 #include <math.h>
@@ -92,11 +92,11 @@ static bool is_source(const struct checkpoint_server *n)
 	return n->node->conn && mover_node_is_listed(n->node) && mover_node_may_have_keys(n->node);
 }
 
-/* True if this source may store its "note", the flag which says that it has saved. The flag is a
- * promise: if the source does not have a key, then no stale value of that key exists anywhere.
- * Because of this promise, the target needs no record when a client creates that key. A source that
- * evicts keys cannot make this promise, because an evicted key can still be in the source's
- * snapshot, or in flight to the target. */
+/* True if this source may store the flag which says that it has saved. The flag is a promise: if
+ * the source does not have a key, then no stale value of that key exists anywhere. Because of this
+ * promise, the target needs no record when a client creates that key. A source that evicts keys
+ * cannot make this promise, because an evicted key can still be in the source's snapshot, or in
+ * flight to the target. */
 static bool may_flag_saved(const struct checkpoint_server *n)
 {
 	const struct redis_memory *memory = &n->memory;

@@ -18,7 +18,7 @@
  *
  * These extra records take memory too. So if a target has a maxmemory, the job begins with a short
  * checkpoint that deletes nothing. Each source only replicates and saves its data. It then stores a
- * flag, called a "note", to show that it has saved.
+ * flag to show that it has saved.
  *
  * Threads, ownership: as chore.h.
  * Errors:    a checkpoint fails if a connection breaks, if a request or a snapshot fails, or if the

@@ -1,18 +1,5 @@
 /* chore.h - what all chores have in common. ../README.md says how to add a chore.
  *
- * Terms of this folder:
- * - job: one run of the mover, the part of the coordinator that moves or deletes keys for a ring
- *   change. In the code, `m` points to the job.
- * - chore: a task of a job other than moving keys.
- * - turn: one tick of the job's timer, in which the job calls its chores.
- * - node: one server of the job. A key moves from a "source" to a "target".
- * - dump: a value that was read from the source, and is on its way to the target.
- * - record: an entry that a target stores for each key that has arrived. The record prevents a
- *   delayed dump from overwriting a newer value.
- * - kept copy: in a storage pool, the source's backup of a key that has moved. The backup is kept
- *   under another name, until the target can no longer lose the key.
- * - lost server: a server that the ring change has given up on, for example because it is dead.
- *
  * Threads:   the event loop's thread.
  * Ownership: a chore borrows the job. Free it after mover_nodes_close().
  * Errors:    enum chore_result.

@@ -110,8 +110,7 @@ static void flag_marker(const struct wanted_flags *wanted, char flag, char out[M
 }
 
 /* Find out which of the server's unwanted flags were set by the mover. For each flag that it sets,
- * the mover leaves a marker (a "note") in the script cache. Returns true once the answer is
- * known. */
+ * the mover leaves a marker in the script cache. Returns true once the answer is known. */
 static bool are_markers_known(struct node_events *e, struct server_conn *conn,
 			      const struct wanted_flags *wanted)
 {

@@ -24,8 +24,8 @@ struct mover_roles {
 	struct roles_server servers[]; /* indexed by mover_node.index */
 };
 
-/* The text of the note. It contains the transition's epoch (its number), which is the first part of
- * m->mark, "EPOCH.STEP". The step is left out because it changes during the transition. */
+/* The text of the marker. It contains the transition's epoch (its number), which is the first part
+ * of m->mark, "EPOCH.STEP". The step is left out because it changes during the transition. */
 static void marker_text(const struct mover_job *m, char out[MOVER_MARKER_SIZE])
 {
 	snprintf(out, MOVER_MARKER_SIZE, "--twinring: set up for pool %.256s in epoch %.*s",
@@ -106,7 +106,7 @@ static enum set_up_role role_in_prepare(const struct roles_server *n)
 	return mover_node_is_new(n->node) ? ROLE_GETS_EXACTLY : ROLE_NONE;
 }
 
-/* The server's role in a job that moves keys. The two counts are of servers that have their note:
+/* The server's role in a job that moves keys. The two counts are of servers that have their marker:
  * `old_markers` in the old ring, and `new_markers` outside it. */
 static enum set_up_role role_in_move(const struct roles_server *n, uint32_t old_markers,
 				     uint32_t new_markers)

@@ -4,15 +4,15 @@
  * The mover is the part of the coordinator that moves keys. A ring change (transition) runs the
  * mover several times, and each run is a "job". Before the first key moves, the old servers provide
  * the settings and libraries, and the new servers receive them. Both old and new servers then get a
- * "note": a marker which says that the server was set up for this transition. A restart erases the
- * note (script_markers.h).
+ * marker which says that the server was set up for this transition. A restart erases the marker
+ * (script_markers.h).
  *
- * Each job that moves keys checks the notes once. A server without its note has restarted, or was
- * replaced by a replica. If that server receives keys, it gets the settings and libraries again,
- * from the servers that still have their notes. The servers that receive keys are the new ones or,
- * after an abort, the old ones.
+ * Each job that moves keys checks the markers once. A server without its marker has restarted, or
+ * was replaced by a replica. If that server receives keys, it gets the settings and libraries
+ * again, from the servers that still have their markers. The servers that receive keys are the new
+ * ones or, after an abort, the old ones.
  *
- * If no server has a note, the job cannot tell which servers have restarted. In that case the old
+ * If no server has a marker, the job cannot tell which servers have restarted. In that case the old
  * servers provide the settings and libraries. Each new server receives those that it is missing,
  * and keeps those that it already has.
  *
@@ -53,7 +53,7 @@ struct server_role mover_role_of(const struct mover_roles *c, const struct mover
 bool mover_roles_any_gets(const struct mover_roles *c);
 /* Continue without setting up this server, because it has refused a command. */
 void mover_roles_leave_out(struct mover_roles *c, const struct mover_node *node);
-/* Write the notes. Call this when the servers have received everything. */
+/* Write the markers. Call this when the servers have received everything. */
 void mover_roles_write_markers(struct mover_roles *c);
 
 #endif

@@ -6,7 +6,7 @@
 
 static void on_written(void *ctx, const struct server_answer *a)
 {
-	(void)ctx, (void)a; /* a failure is harmless, because callers must expect missing notes */
+	(void)ctx, (void)a; /* a failure is harmless, because callers must expect missing markers */
 }
 
 void mover_marker_write(struct server_conn *conn, const char *text)

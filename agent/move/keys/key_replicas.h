@@ -21,8 +21,8 @@
 
 #include "agent/move/keys/pipeline_state.h"
 
-/* Wait until a replica of `n` has applied the latest write to the key, and then call `copied`. If
- * `n` has no replicas, `copied` is called at once. `n` is the key's target or source. */
+/* Wait until a replica of `n` has applied the latest write to the key, and then call `replicated`.
+ * If `n` has no replicas, `replicated` is called at once. `n` is the key's target or source. */
 void mover_replicas_await(struct mover_key *k, struct key_server *n,
 			  void (*replicated)(struct mover_key *k));
 /* Start one wait for all keys that are queued at `n`. This is called on each tick of the job, even

@@ -2,13 +2,9 @@
  *
  * Other folders include only this header. ../README.md follows one key through the other files.
  *
- * Terms:
- * - A job is one run of the mover, the part of the coordinator that moves or deletes keys for a
- *   ring change. A turn is one tick of the job's timer.
- * - A node is one server of the job. A key moves from a source to a target.
- * - A pass is one listing of a server's keys. So that the keys' names fit in memory, a pass handles
- *   only the keys whose hashes are in one range.
- * - A round is a series of passes that together cover all hashes.
+ * A pass is one listing of a server's keys. So that the keys' names fit in memory, a pass handles
+ * only the keys whose hashes are in one range. A round is a series of passes that together cover
+ * all hashes.
  *
  * Threads:   the event loop's thread.
  * Ownership: free the pipeline before the nodes.

@@ -5,14 +5,12 @@
  * 	 "primary": "10.0.1.1:6379", "process": RUN_ID, "followers": {"10.0.2.1:6379": RUN_ID},
  * 	 "alone": false, "intact_since": 0}}}
  *
- * The node has one record for each server of pool P. Terms:
+ * The node has one record for each server of pool P.
  *
- * - An instance ("copy" in identifiers) is one Redis process of a server.
- * - The term is a number that grows with each promotion of one of the server's instances.
- * - A follower is a replica that is listed in the server's record.
- * - A replica "confirms" a write when it tells the primary that it has the write, so that WAIT
- *   counts this replica.
- * - A write is "acknowledged" when the client has been told that the write succeeded.
+ * The term is a number that grows with each promotion of one of the server's instances. A follower
+ * is a replica that is listed in the server's record. A replica "confirms" a write when it tells
+ * the primary that it has the write, so that WAIT counts this replica. A write is "acknowledged"
+ * when the client has been told that the write succeeded.
  *
  * The invariant: unless `alone` is set, each acknowledged write is on one of the followers. Only
  * the coordinator writes the node, by compare-and-set, and each write raises `serial`.

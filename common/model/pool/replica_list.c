@@ -247,7 +247,7 @@ static void replica_list_fini(void *field)
 	*list = (struct replica_list){ 0 };
 }
 
-/* The list takes ownership of the strings in `copy`. */
+/* The list takes ownership of the strings in `instance`. */
 static void replica_list_add(struct replica_list *list, struct replica_spec instance)
 {
 	list->items = xreallocarray(list->items, list->count + 1, sizeof(*list->items));

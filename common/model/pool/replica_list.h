@@ -1,7 +1,6 @@
 /* replica_list.h - the settings for replicas: lists of addresses and racks, and keywords.
  *
- * An instance (`copy` in identifiers) is one Redis process of a server: the primary or one of the
- * replicas. replication.h gives the settings their meaning.
+ * replication.h gives the settings their meaning.
  *
  * Threads:   any; nothing is shared.
  * Ownership: a list owns its texts. settings_copy() and settings_fini() copy and free it.

@@ -1,8 +1,8 @@
 /* replication.h - what the settings of a pool say about its primaries and replicas.
  *
- * A server of the ring has one or more instances (`copy` in identifiers). Instance 0 is at the
- * server's `host` and `port`. The other instances are those listed under `replicas`. The order says
- * nothing about which instance is the primary now.
+ * A server of the ring has one or more instances. Instance 0 is at the server's `host` and `port`.
+ * The other instances are those listed under `replicas`. The order says nothing about which
+ * instance is the primary now.
  *
  * Threads:   any; the functions are pure.
  * Ownership: results borrow their texts from the pool or the server.

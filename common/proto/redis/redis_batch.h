@@ -21,11 +21,11 @@
  * - a bulk string: the plain text of a short string. The restore step writes all such strings with
  *   one command.
  * - an array of one element: the key's DUMP.
- * - an array of four elements: the value, the TTL, `given`, and a note.
+ * - an array of four elements: the value, the TTL, `given`, and a suffix.
  *
  * The first two forms are used only for keys that have no TTL and are not `given`.
  *
- * The note in the array of four elements is one of these:
+ * The suffix in the array of four elements is one of these:
  * - "p": the value is the plain text of a short string.
  * - "i" and a number, such as "i30": the key's idle time.
  * - "f" and a number: the key's LFU counter.

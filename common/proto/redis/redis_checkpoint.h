@@ -19,8 +19,8 @@
  *    under its real name, that key's move is not finished, so the source skips the key.
  * 4. The sources wait until their replicas have these deletes, and save to disk. Now no crash can
  *    bring one of these keys back to its source.
- * 5. `note`: each source that never evicts sets a key that says "I have saved to disk". Before this
- *    step, even a key that a client creates at the target gets a record, because the source's
+ * 5. `saved`: each source that never evicts sets a key that says "I have saved to disk". Before
+ *    this step, even a key that a client creates at the target gets a record, because the source's
  *    snapshot might contain a stale value of that key. After this step, if the source does not have
  *    a key, its snapshot does not have the key either. So new keys need no record. A source that
  *    evicts cannot promise that, because an evicted key may still be in its snapshot.

@@ -102,7 +102,7 @@ uint32_t heal_likely_source(const struct heal_evidence *e, uint32_t voters, bool
 	RACKS_FOREACH (rack, voters) {
 		const uint32_t alike = racks_with(e, voters, e->digests[rack]);
 		const uint32_t votes = (uint32_t)__builtin_popcount(alike);
-		/* Rank by votes. In a tie, prefer a rack whose value is not in doubt, then a rack
+		/* Rank by votes. In a tie, prefer a rack whose value is not unverified, then a rack
 		 * that has the key, and then a rack with the target's value. */
 		const bool is_unverified = (e->restarted | e->unverified) & rack_bit(rack);
 		const uint32_t rank = 8 * votes + 4 * !is_unverified + 2 * (e->digests[rack] != 0) +

@@ -1,16 +1,10 @@
 /* redis_heal.h - evaluate the evidence about missed writes, and decide which replica of a key is
  * right.
  *
- * Terms (the design is in deploy/doc/reference/healing.md):
- * - A rack is a pool that holds one replica of every key.
- * - A hint, as in hinted handoff, names a key and a rack that may have missed a write of it. The
- *   hint is stored on a server that did run the write. That server, or its rack, is the hint's
- *   "holder".
- * - Healing is the background repair of such keys. It copies a key from a source rack to a target
- *   rack.
- * - A report is a hint that healing could not resolve.
- * - To "fill" a server that has started empty is to copy to it, from other racks, all keys that it
- *   should have.
+ * A hint, as in hinted handoff, names a key and a rack that may have missed a write of it. The hint
+ * is stored on a server that did run the write. That server, or its rack, is the hint's "holder". A
+ * report is a hint that healing could not resolve. To "fill" a server that has started empty is to
+ * copy to it, from other racks, all keys that it should have.
  *
  * Hints are in the hash REDIS_HINTS_PREFIX + POOL, and reports in REDIS_REPORTS_PREFIX + POOL. POOL
  * is the pool name of the rack that may have missed the writes.

@@ -1,4 +1,4 @@
-/* Decides when a key's server is asked again. wait_line.h defines the terms. */
+/* Decides when a key's server is asked again. */
 #include "proxy/redis/blocking/wait_line.h"
 
 #include <stdlib.h>

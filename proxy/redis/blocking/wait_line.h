@@ -2,17 +2,15 @@
  * worker knows about that key. This module decides when the key's server must be asked again;
  * waiter.h sends the pops.
  *
- * Terms:
- * - A line is such a queue. Its clients all wait for the same thing: an element of one list or
- *   sorted set, a stream entry for one consumer group, or a stream entry after one id.
- * - A pop is the nonblocking form of a client's command, such as LPOP for BLPOP.
- * - A count is an LLEN or ZCARD, which tells how many pops are worth sending. A count removes
- *   nothing, so a client may have counts in flight for many keys at once.
- * - A report is an invalidation message, which the server sends when a tracked key changes (CLIENT
- *   TRACKING; tracker.h).
- * - A line is quiet if its key had no element, and the server will report the next change.
- * - A line is due if it needs attention at the end of the loop iteration, for example because a
- *   report or an answer has arrived.
+ * A line is such a queue. Its clients all wait for the same thing: an element of one list or sorted
+ * set, a stream entry for one consumer group, or a stream entry after one id.
+ *
+ * A pop is the nonblocking form of a client's command, such as LPOP for BLPOP. A count is an LLEN
+ * or ZCARD, which tells how many pops are worth sending. A count removes nothing, so a client may
+ * have counts in flight for many keys at once. A report is an invalidation message, which the
+ * server sends when a tracked key changes (CLIENT TRACKING; tracker.h). A line is quiet if its key
+ * had no element, and the server will report the next change. A line is due if it needs attention
+ * at the end of the loop iteration, for example because a report or an answer has arrived.
  *
  * After a report, the line assumes that the key may have elements. It keeps that assumption until a
  * later pop or count finds nothing. Only requests sent after the report qualify. The line then asks

@@ -42,10 +42,10 @@ void wait_request_drop(struct worker *w, struct request *req);
  * Before it sends `req`, the proxy may have to move the key to its new server. If that move fails,
  * the result is NULL, because `req` itself was never sent. */
 struct request *wait_request_in_doubt(const struct request *req, const struct answer *a);
-/* True if the reply to `doubt` may still come: the request has timed out, but its connection is
- * open. `doubt` is a result of wait_request_in_doubt(), and may be NULL. */
+/* True if the reply to `sent` may still come: the request has timed out, but its connection is
+ * open. `sent` is a result of wait_request_in_doubt(), and may be NULL. */
 bool wait_request_may_come_late(const struct request *sent);
-/* Keep waiting for the reply to `doubt`, which has timed out. `frame` gets that reply, or an error
+/* Keep waiting for the reply to `sent`, which has timed out. `frame` gets that reply, or an error
  * when the connection closes, and must call wait_request_drop(). The caller must not use `req`
  * afterwards. */
 void wait_request_await_late(struct worker *w, struct request *req, struct request *sent,

@@ -1,4 +1,4 @@
-/* Sends the pops of waiting clients. waiter.h and wait_line.h define the terms. */
+/* Sends the pops of waiting clients. */
 #include "proxy/redis/blocking/waiter.h"
 
 #include <stdlib.h>

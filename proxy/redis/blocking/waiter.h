@@ -1,11 +1,6 @@
 /* waiter.h - a waiter is a client that waits in a blocking command such as BLPOP. This module sends
  * pops for the waiters, and hands out the elements.
  *
- * Terms (wait_line.h has more):
- * - A pop is the nonblocking form of the command, such as LPOP.
- * - A count is an LLEN or ZCARD, which finds out whether a pop is worth sending.
- * - A line is the queue of waiters for one key, and a place is a waiter's entry in a line.
- *
  * A waiter has a place in the line of each of its keys. At most one pop is in flight for a waiter,
  * so the proxy never pops more elements than clients want. The pops of all waiters are sent
  * together at the end of the loop iteration, oldest waiter first.

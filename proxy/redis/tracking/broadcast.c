@@ -1,5 +1,5 @@
 /* Delivers the invalidations of BCAST. A client has a "gap" while it may miss reports, for example
- * because its link is down. broadcast.h defines the other terms. */
+ * because its link is down. */
 #include "proxy/redis/tracking/broadcast.h"
 
 #include "common/proto/redis/codec_resp.h"

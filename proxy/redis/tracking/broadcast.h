@@ -1,10 +1,7 @@
 /* broadcast.h - CLIENT TRACKING with BCAST: servers report every change of the keys with certain
  * prefixes.
  *
- * Terms (tracking_state.h has more):
- * - A report is an invalidation that a server sends to the proxy.
- * - A link is an extra connection to a server, on which reports arrive.
- * - A client listens to a link if the proxy passes the link's reports on to that client.
+ * A client listens to a link if the proxy passes the link's reports on to that client.
  *
  * For BCAST, all clients of a worker share at most two links to each server. On the first link, the
  * worker registers the prefixes of many clients. Redis refuses overlapping prefixes on one

@@ -7,9 +7,10 @@
 
 enum { INVALIDATIONS_MAX_BYTES = 1 << 20, KEPT_BYTES = 1024 };
 
-/* A record in tracking.notices. It is followed by a bulk string with the key, or by ALL_KEYS. */
+/* A record in tracking.invalidations. It is followed by a bulk string with the key, or by
+ * ALL_KEYS. */
 struct invalidation {
-	/* The notice waits for the replies to requests that began by this time. */
+	/* The invalidation waits for the replies to requests that began by this time. */
 	uint64_t after_us;
 	uint64_t ahead_us; /* if it still waits at this time, a copy is sent ahead of the replies */
 	size_t bytes;
@@ -32,10 +33,10 @@ static void add(struct tracking *t, struct slice key, enum invalidation_cause ca
 	tracking_mark_due(t);
 }
 
-/* Replace all notices by a single notice for all keys. The new notice takes `after_us` and
- * `ahead_us` from the oldest queued notice. With newer times, each replacement would postpone the
- * notice again. If a request stalled while keys kept changing, the client would then never get the
- * notice. */
+/* Replace all invalidations by a single invalidation for all keys. The new invalidation takes
+ * `after_us` and `ahead_us` from the oldest queued invalidation. With newer times, each replacement
+ * would postpone the invalidation again. If a request stalled while keys kept changing, the client
+ * would then never get the invalidation. */
 static void drop_later_invalidations(struct tracking *t)
 {
 	struct invalidation n;
@@ -56,9 +57,10 @@ void invalidate_all(struct tracking *t, enum invalidation_cause cause)
 	add(t, (struct slice){ 0 }, cause);
 }
 
-/* With BCAST, or after a script that may have read undeclared keys, a client also gets notices for
- * keys that it has not read. This function applies INVALIDATIONS_MAX_BYTES only to such clients.
- * For other clients, `tracking_max` and `pipeline_max` already limit the notices. */
+/* With BCAST, or after a script that may have read undeclared keys, a client also gets
+ * invalidations for keys that it has not read. This function applies INVALIDATIONS_MAX_BYTES only
+ * to such clients. For other clients, `tracking_max` and `pipeline_max` already limit the
+ * invalidations. */
 void invalidate_key(struct tracking *t, struct slice key, enum invalidation_cause cause)
 {
 	if (cause == INVALIDATION_OF_WAIT) resp_put_bulk(&t->after_wait, key);
@@ -75,7 +77,7 @@ static void end_wait(struct tracking *t)
 	scratch_fini(&t->after_wait);
 }
 
-/* Reads the notice at offset `at` into *out, and returns its key. */
+/* Reads the invalidation at offset `at` into *out, and returns its key. */
 static struct slice read_invalidation(const struct tracking *t, size_t at, struct invalidation *out)
 {
 	memcpy(out, t->invalidations.p + at, sizeof(*out));
@@ -113,9 +115,9 @@ void invalidations_place(struct tracking *t)
 	struct scratch text = { 0 };
 	struct invalidation n;
 	if (t->after_wait.n > 0 && !c->waiter) end_wait(t);
-	/* Leave the notices to invalidations_send() if they are redirected, if the client speaks
-	 * RESP2, or if an EXEC is still in progress. Such an EXEC may still queue more results, and
-	 * a notice must not come between them. */
+	/* Leave the invalidations to invalidations_send() if they are redirected, if the client
+	 * speaks RESP2, or if an EXEC is still in progress. Such an EXEC may still queue more
+	 * results, and an invalidation must not come between them. */
 	if (t->mode.redirect || c->session.resp != 3 || ((c->holds & HOLD_STEPS) && c->last))
 		return;
 	for (; t->placed_bytes < t->invalidations.n; t->placed_bytes += sizeof(n) + n.bytes) {
@@ -138,8 +140,8 @@ uint64_t invalidations_open_since_us(const struct tracking *t)
 	return c->last->client_next->start_us;
 }
 
-/* Appends to `keys` the keys of the notices that must be sent now. Notices that still wait for
- * replies stay in the queue. */
+/* Appends to `keys` the keys of the invalidations that must be sent now. Invalidations that still
+ * wait for replies stay in the queue. */
 static void take_due(struct tracking *t, struct scratch *keys)
 {
 	const uint64_t open_us = invalidations_open_since_us(t), now_us = tracking_now(t);
@@ -235,7 +237,8 @@ void invalidations_send(struct worker *w)
 {
 	struct worker_tracking *all = w->tracking;
 	send_all_due(all);
-	/* A second pass sends the notices that the first pass has redirected to other clients. */
+	/* A second pass sends the invalidations that the first pass has redirected to other
+	 * clients. */
 	send_all_due(all);
 	if (!LIST_EMPTY(&all->due) && !io_timer_armed(&all->due_timer))
 		io_timer_set(&all->due_timer, TRACKING_TICK_US / 4);

@@ -1,7 +1,7 @@
 /* tracked_commands.h - inspects each command of a tracking client before the command begins.
  *
  * A tracking client is one that has sent CLIENT TRACKING ON. A report is an invalidation that a
- * server sends to the proxy. tracking_state.h defines the other terms.
+ * server sends to the proxy.
  *
  * Before a read is sent, the proxy asks the servers to track the read's keys, and waits for their
  * confirmation. It also asks for the keys of later reads in the client's pipeline, so that the

@@ -8,8 +8,8 @@ static void on_wake(int fd, short what, void *owner)
 	client_look_again(owner);
 }
 
-/* Notices that are due are sent at the end of every loop iteration, so the timer only has to wake
- * the loop. */
+/* Invalidations that are due are sent at the end of every loop iteration, so the timer only has to
+ * wake the loop. */
 static void on_due_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what, (void)owner;

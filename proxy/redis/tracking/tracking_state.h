@@ -1,11 +1,8 @@
 /* tracking_state.h - the state of a client that uses CLIENT TRACKING, or that gets another client's
  * invalidations through REDIRECT.
  *
- * The terms of this folder:
- * - A link is an extra connection on which a server tells the proxy of changed keys
- *   (server/tracking/report_link.h).
- * - A report is an invalidation that a server sends on a link.
- * - A notice is an invalidation that the proxy sends to a client.
+ * A link is an extra connection on which a server tells the proxy of changed keys
+ * (server/tracking/report_link.h). A report is an invalidation that a server sends on a link.
  *
  * Threads:   the worker's own.
  * Ownership: the client owns its state until it disconnects.
@@ -15,9 +12,9 @@
 
 #include "proxy/redis/tracking/key_servers.h"
 
-/* A notice normally waits for the replies to the client's earlier commands (invalidations.h). If
- * those replies are slow, the proxy also sends a copy of the notice ahead of them, once in each
- * TRACKING_TICK_US. Lost links are checked at the same interval. */
+/* An invalidation normally waits for the replies to the client's earlier commands
+ * (invalidations.h). If those replies are slow, the proxy also sends a copy of the invalidation
+ * ahead of them, once in each TRACKING_TICK_US. Lost links are checked at the same interval. */
 enum { TRACKING_TICK_US = 250000 };
 /* While a command waits for links to open, the proxy checks them at this interval. */
 enum { TRACKING_RECHECK_US = 2000 };
@@ -67,17 +64,17 @@ struct tracking {
 	uint64_t *metrics; /* the metrics of the client's pool, while tracking is on */
 	uint64_t used_us;  /* when the client's last command with keys began */
 
-	/* The client's queued notices, and related fields of invalidations.c. */
+	/* The client's queued invalidations, and related fields of invalidations.c. */
 	struct scratch invalidations;
 	size_t placed_bytes; /* how much of `invalidations` invalidations_place() has processed */
-	size_t unread_bytes; /* at most this many bytes of the client's output are notices */
+	size_t unread_bytes; /* at most this many bytes of the client's output are invalidations */
 	struct scratch after_wait; /* keys to invalidate when a blocking command ends, in RESP */
 	/* keys whose invalidations other clients have redirected to this client, in RESP */
 	struct scratch redirected;
 	bool must_tell_broken; /* the client must get the message tracking-redir-broken */
 	bool is_due;
 	LIST_ENTRY(tracking) due;
-	uint64_t generation; /* starts at 1; rises with each notice for all keys */
+	uint64_t generation; /* starts at 1; rises with each invalidation for all keys */
 
 	struct read_key *keys; /* the keys that servers track for the client (read_keys.c) */
 	/* The keys that the client may have cached, least recently read first. */
@@ -100,7 +97,7 @@ struct script_verdict {
 
 struct worker_tracking {
 	struct tracking *by_id;
-	LIST_HEAD(, tracking) due; /* clients that have notices to send */
+	LIST_HEAD(, tracking) due; /* clients that have invalidations to send */
 	struct io_timer due_timer;
 	TAILQ_HEAD(, read_key) keys; /* the keys of all clients, least recently read first */
 	uint64_t key_bytes;

@@ -1,4 +1,4 @@
-/* Decides which requests go to the gutter. gutter_gate.h defines the terms. */
+/* Decides which requests go to the gutter. */
 #include "proxy/routes/gutter/gutter_gate.h"
 
 #include "common/proto/memcached/codec_mc.h"

@@ -1,13 +1,6 @@
 /* gutter_keys.h - lists the keys of a request, and what the request does to each. The gutter uses
  * this to decide whether it can serve the request, and which keys need a pending delete.
  *
- * Terms (gutter_gate.h has more):
- * - While a server is unavailable, other servers of its pool stand in for it as gutter servers.
- *   They store its keys as gutter values, under separate names (gutter keys), with a TTL of at most
- *   `gutter_ms`.
- * - A pending delete is a delete that the proxy sends later, to remove a stale value from a server
- *   that has missed a write.
- *
  * Threads:   any; the functions are pure.
  * Ownership: keys point into the request's bytes, or into the struct. gutter_keys_fini() frees it.
  * Errors:    a request that cannot be parsed has no keys, and does not go to the gutter.

@@ -1,4 +1,4 @@
-/* Sends requests to gutter servers. gutter_route.h defines the terms. */
+/* Sends requests to gutter servers. */
 #include "proxy/routes/gutter/gutter_route.h"
 
 #include <stdlib.h>

@@ -1,12 +1,5 @@
 /* gutter_route.h - sends a request to the gutter after the server that owns its keys has failed.
  *
- * Terms (gutter_gate.h has more):
- * - While a server is unavailable, other servers of its pool stand in for it as gutter servers.
- *   They store its keys as gutter values, under separate names (gutter keys), with a TTL of at most
- *   `gutter_ms`.
- * - A pending delete is a delete that the proxy sends later, to remove a stale value from a server
- *   that has missed a write.
- *
  * This is a failover with renamed keys: each key goes to its gutter server under its gutter key. If
  * that gutter server is unavailable too, the request goes to the next gutter server. But a server
  * that does not answer is marked down only after `silence_us`, and each such server can delay the

@@ -1,12 +1,5 @@
 /* gutter_ttl.h - shortens the TTL of a gutter value, and never extends it.
  *
- * Terms (gutter_gate.h has more):
- * - While a server is unavailable, other servers of its pool stand in for it as gutter servers.
- *   They store its keys as gutter values, under separate names (gutter keys), with a TTL of at most
- *   `gutter_ms`.
- * - A pending delete is a delete that the proxy sends later, to remove a stale value from a server
- *   that has missed a write.
- *
  * Redis 7 can shorten a TTL with one command, PEXPIRE with the option LT. With older versions of
  * Redis and with memcached, the proxy first asks for the remaining TTL, and sets the new TTL only
  * if that would shorten the value's life. No script is used, so the pool's Redis user needs no

@@ -1,13 +1,7 @@
 /* gutter_way.h - chooses a key's gutter server, and records pending deletes for the servers that
  * miss a write.
  *
- * Terms (gutter_gate.h has more):
- * - While a server is unavailable, other servers of its pool stand in for it as gutter servers.
- *   They store its keys as gutter values, under separate names (gutter keys), with a TTL of at most
- *   `gutter_ms`.
- * - A pending delete is a delete that the proxy sends later, to remove a stale value from a server
- *   that has missed a write.
- * - A key's own server, its "home", is the server that the ring assigns to the key.
+ * A key's own server, its "home", is the server that the ring assigns to the key.
  *
  * Threads:   any worker. Another worker may mark a server down or up at any moment.
  * Ownership: `pool` is borrowed, and must have a gutter. During a ring change a pool has two

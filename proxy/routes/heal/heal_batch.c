@@ -1,4 +1,4 @@
-/* Checks and copies keys in batches. heal_batch.h has the steps and the terms. */
+/* Checks and copies keys in batches. heal_batch.h has the steps. */
 #include "proxy/routes/heal/heal_batch.h"
 
 #include <stdlib.h>

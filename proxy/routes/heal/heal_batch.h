@@ -1,21 +1,12 @@
 /* heal_batch.h - compares a batch of keys across all racks, and copies some of them to one rack.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - The target is the rack or server that is being healed. Its keys are copied from a source.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A report is an unresolved hint: healing has tried to resolve the hint, and failed.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- * - A poll is a periodic request that reads a server's run id and its state of healing.
- * - A key's state is a short text that changes whenever its value or expiry changes.
+ * A key's state is a short text that changes whenever its value or expiry changes.
  *
  * Each key goes through these steps. After each check, heal_plan.h chooses the next step.
- * - A check (a "look" in the code) reads the key's state and hints from all racks, and is repeated
- *   a second later. If nothing has changed, the key counts as idle. The wait gives all workers time
- *   to tell the servers about earlier writes. So by the second check, each write that began before
- *   the first check has reached all racks, or has left a hint, or is known to be still in flight
+ * - A check reads the key's state and hints from all racks, and is repeated a second later. If
+ *   nothing has changed, the key counts as idle. The wait gives all workers time to tell the
+ *   servers about earlier writes. So by the second check, each write that began before the first
+ *   check has reached all racks, or has left a hint, or is known to be still in flight
  *   (heal_in_flight.h).
  * - A copy reads the key from a source rack. If the key is unchanged in both source and target
  *   since the check, the copy then writes the key to the target.

@@ -2,17 +2,6 @@
  * of racks, and it publishes the results on the board. The results for one server are that server's
  * "facts".
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - Healing repairs a missed write by copying the key from another rack.
- * - A report says that a key differs between racks, and that healing could not repair the key.
- * - A flag replaces hints that a server could not store. It says that a rack may have missed a
- *   write of any of that server's keys.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- *
  * Threads:   any. The first worker writes the facts, and the others copy them four times a second.
  * Ownership: the process has one board; a zeroed board is empty. struct heal_entry and struct
  *            heal_list are reference counted.

@@ -1,14 +1,6 @@
 /* heal_crash.h - creates hints for the writes that were in flight when a proxy crashed. Each proxy
  * lists such writes in a file, its journal (heal_journal.h).
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A node is a Twinring proxy that takes the place of a Dynomite process. Like Dynomite, it runs
- *   in front of one server of its own.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A replica is unverified if it may differ from the others, and nothing proves which is right.
- *
  * The journal records which replicas had confirmed each write. Normally those replicas become the
  * holders of the new hints, and the other replicas are repaired from them. That is safe only if all
  * nodes run healing. While the crashed node was down, a node without healing may have written the

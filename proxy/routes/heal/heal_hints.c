@@ -1,4 +1,4 @@
-/* Queues hints and sends them to their holders. heal_hints.h defines the terms. */
+/* Queues hints and sends them to their holders. */
 #include "proxy/routes/heal/heal_hints.h"
 
 #include <stdlib.h>

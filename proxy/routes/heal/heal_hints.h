@@ -1,14 +1,5 @@
 /* heal_hints.h - queues hints, and writes them to the servers in batches.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A report is a hint that healing could not resolve.
- * - A flag replaces hints that a server could not store. It says that a rack may have missed a
- *   write of any of that server's keys.
- * - A poll is a periodic request that reads a server's run id and its state of healing.
- *
  * The request that stores the hints has a second job. It tells the server which racks are
  * "awaited": this worker has sent them writes, and has no answer yet (heal_in_flight.h).
  *

@@ -1,10 +1,5 @@
 /* heal_in_flight.h - tells the servers about writes that are still in flight to some rack.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- *
  * Suppose that rack A has run a write. The same write may reach rack B half a minute later, or
  * never. Until the write fails, no hint says that B has missed it. So a repair that copies from B
  * to A would undo the write. To prevent that, the worker watches for late writes: those that have

@@ -1,15 +1,5 @@
 /* heal_missed.h - which racks have missed a write of a key, as far as this worker knows.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A node is a proxy that runs as Dynomite, in front of its own server.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A flag replaces hints that a server could not store. It says that a rack may have missed a
- *   write of any of that server's keys.
- * - A server that has lost its data is filled: it gets all its keys from other racks.
- * - A poll is a periodic request that reads a server's run id and its state of healing.
- *
  * The worker learns about missed writes from the hints that polls read from the servers. A hint
  * that the worker has created itself takes a moment to appear in a poll, so the worker also
  * remembers its own hints for a few seconds.

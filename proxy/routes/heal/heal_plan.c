@@ -1,4 +1,4 @@
-/* Decides what to do with one key after a check. heal_plan.h defines the terms.
+/* Decides what to do with one key after a check.
  *
  * A hint has one or more kinds (enum hint_kind in redis_heal.h). HINT_MISSED proves that a rack has
  * missed a write that the holder has. HINT_OLD is weaker: the rack may have missed a write, but the

@@ -1,20 +1,8 @@
 /* heal_plan.h - decides what healing does next with one key, after the key has been read in all
  * racks. heal_batch.h carries out the steps.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - The target is the rack or server that is being healed. Its keys are copied from a source.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A replica is unverified if it may differ from the others, and nothing proves which is right.
- * - A report is a hint that healing could not resolve.
- * - A flag replaces hints that a server could not store. It says that a rack may have missed a
- *   write of any of that server's keys.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- * - A walk is a scan for the keys that need healing. It passes them on in batches.
- * - A check (a "look" in the code) reads a key's digest and its hints from all racks. Checks are a
- *   second apart. A key is idle ("at rest") if it has not changed between two checks.
+ * A check reads a key's digest and its hints from all racks. Checks are a second apart. A key is
+ * idle ("at rest") if it has not changed between two checks.
  *
  * Threads:   the worker's own.
  * Ownership: the key belongs to its batch.
@@ -74,7 +62,7 @@ struct checked_key {
 	uint32_t changed; /* the racks whose answer differs from their previous one */
 	uint32_t unasked; /* the racks that the last check skipped; their answer is older */
 	uint32_t source;
-	/* `looks` counts the checks so far, and `equal_checks` the consecutive checks that found
+	/* `checks` counts the checks so far, and `equal_checks` the consecutive checks that found
 	 * all replicas equal. `waits` counts the checks that were repeated because a rack did not
 	 * answer. */
 	uint8_t checks, equal_checks, waits;

@@ -1,4 +1,4 @@
-/* Polls the servers, and reads their answers. heal_poll.h defines the terms. A tick is 250 ms. */
+/* Polls the servers, and reads their answers. A tick is 250 ms. */
 #include "proxy/routes/heal/heal_poll.h"
 
 #include <stdio.h>

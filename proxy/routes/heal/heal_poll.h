@@ -1,17 +1,5 @@
 /* heal_poll.h - polls the servers of racks for their hints, and detects restarts.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A site is a data center, with one or more racks.
- * - A node is a proxy that runs as Dynomite, in front of its own server.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A report is a hint that healing could not resolve.
- * - A flag replaces hints that a server could not store. It says that a rack may have missed a
- *   write of any of that server's keys.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- *
  * Only the first worker polls. While all racks are healthy, a node polls only its own server. If
  * that server has hints or a mark, the node notifies the other nodes with HEAL_QUESTION
  * (heal_call.h), and those nodes then poll all servers.

@@ -1,4 +1,4 @@
-/* Chooses the racks that may answer, and creates hints for writes. heal_request.h has the terms. */
+/* Chooses the racks that may answer, and creates hints for writes. */
 #include "proxy/routes/heal/heal_request.h"
 
 #include "common/proto/redis/codec_resp.h"

@@ -1,15 +1,6 @@
 /* heal_request.h - the part of healing that runs for each request. It says which replicas may
  * answer, and creates hints for the replicas that miss a write.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A replica is unverified if it may differ from the others, and nothing proves which is right.
- * - A server that has lost its data is filled: it gets all its keys from other racks.
- * - A stand-in is a rack that answers in place of a rack that has missed a write.
- * - A fan (../fan.h) holds a client's request while a route sends copies of it to the racks.
- *
  * Racks are numbered in two ways. In the functions' arguments and results, a rack is called a
  * replica, and has its index among the route's replicas. In struct heal_write, a rack has its index
  * in healer.racks. struct heal_replicas maps the first index to the second.

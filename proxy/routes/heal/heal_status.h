@@ -1,13 +1,5 @@
 /* heal_status.h - publishes the state of healing as gauges, and as the node's readiness.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A node is a proxy that runs as Dynomite, in front of its own server.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- *
  * Threads:   the first worker.
  * Ownership: the state is part of the healer.
  * Errors:    none.

@@ -1,4 +1,4 @@
-/* Scans servers for the keys to repair, fill or compare. heal_walk.h defines the terms. */
+/* Scans servers for the keys to repair, fill or compare. */
 #include "proxy/routes/heal/heal_walk.h"
 
 #include <stdlib.h>

@@ -1,18 +1,6 @@
 /* heal_walk.h - scans for the keys that need healing, and passes them on in batches (heal_batch.h).
  * Such a scan is called a walk.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - The target is the rack or server that is being healed. Its keys are copied from a source.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A report is a hint that healing could not resolve.
- * - A flag replaces hints that a server could not store. It says that a rack may have missed a
- *   write of any of that server's keys.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- * - A server is ready if it is up, and healing may read and write its keys.
- *
  * Only one proxy heals a server: the proxy that holds the server's lease. That proxy runs three
  * walks for the server:
  * - One walk goes through the hints about the server.

@@ -1,30 +1,6 @@
 /* healer.h - the state of healing, which repairs the writes that a rack has missed. A healer holds
  * what one worker knows about a group of racks that replicate each other, and about their servers.
  *
- * The terms of this folder (README.md has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A node is a proxy that runs as Dynomite, in front of its own server.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. We say that the
- *   hint "names" that rack. It is stored on a server that has the write, the hint's holder.
- * - A replica is unverified if it may differ from the others, and nothing proves which is right.
- * - A report is a hint that healing could not resolve.
- * - If a server could not store some hints about a rack, the server gets a flag about that rack
- *   instead. A flag lists no keys: the rack may have missed a write of any key on that server.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- * - The target is the rack or server that is being healed. Its keys are copied from a source.
- * - A stand-in is a rack that answers in place of a rack that has missed a write.
- * - A poll is a periodic request that reads a server's run id, mark, hints and flags. Only the
- *   first worker polls.
- * - A server is ready if it is up, and healing may read and write its keys.
- * - Each server has a lease. Only the worker that holds the lease may heal that server.
- * - A walk is a scan for the keys that need healing. It passes them on in batches, whose keys are
- *   checked and copied together.
- * - A view is a worker's snapshot of all pools and routes.
- * - A tick is one run of the healer's timer, every 250 ms.
- * - A server's range is the part of the ring, and so the set of keys, that it owns.
- * - A site is a data center, with one or more racks.
- *
  * Threads:   the worker's own.
  * Ownership: healers.c creates and frees all these structs. A healer lives until its worker exits.
  *            A server lives while it is in its pool, or while its `users` is not 0.

@@ -1,4 +1,4 @@
-/* Creates the healers and updates them for each new view. healers.h defines the terms. */
+/* Creates the healers and updates them for each new view. */
 #include "proxy/routes/heal/healers.h"
 
 #include <inttypes.h>

@@ -1,16 +1,5 @@
 /* healers.h - creates a worker's healers, assigns racks to them, and runs their timer.
  *
- * Terms (healer.h has more):
- * - A rack is a pool that holds one replica of each key. A set of racks is a bit mask.
- * - A healer is one worker's state for repairing a group of racks.
- * - A node is a proxy that replaces a Dynomite node. Like Dynomite, it has one server of its own.
- * - A hint, as in hinted handoff, says that a rack has missed a write of a key. It is stored on a
- *   server that has the write, the hint's holder.
- * - A mark on a server says that the server must be filled (it gets all its keys from other racks)
- *   or compared (its keys are checked against other racks).
- * - A server's range is the part of the ring, and so the set of keys, that it owns.
- * - A view is a worker's snapshot of all pools and routes.
- *
  * Threads:   the worker's own.
  * Ownership: all state is in core.heal.
  * Errors:    routes that cannot be healed are left alone.

@@ -1,15 +1,9 @@
 /* dual_redis.h - handles requests to a Redis pool while its keys move to other servers.
  * dual_redis.c has the rules for each phase of the ring change.
  *
- * Terms (redis_flow.h has more):
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change, the two servers swap these roles.
- * - A flow handles one client request that needs several requests to servers. A client's flows run
- *   in order.
- * - A ring change goes through phases (enum phase). Keys move in DUAL. In STABLE and PREPARE, the
- *   keys still belong to their old servers.
- * - A struct dual_way describes the move of one key: its source, its owner and its phase.
- * - A proxy is fenced if it may have missed a step of the ring change.
+ * A ring change goes through phases (enum phase). Keys move in DUAL. In STABLE and PREPARE, the
+ * keys still belong to their old servers. A struct dual_way describes the move of one key: its
+ * source, its owner and its phase.
  *
  * Threads:   the worker's own.
  * Ownership: a request belongs to its flow until it is answered.

@@ -1,4 +1,4 @@
-/* Imports keys in batches: dump, restore, unlink. import_batch.h defines the terms. */
+/* Imports keys in batches: dump, restore, unlink. */
 #include "proxy/routes/moving/import_batch.h"
 
 #include "common/proto/redis/redis_batch.h"

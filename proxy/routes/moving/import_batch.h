@@ -1,15 +1,6 @@
 /* import_batch.h - moves several Redis keys to their new server at once, with the same scripts as
  * the agent uses to move keys in the background.
  *
- * Terms (redis_flow.h has more):
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change, the two servers swap these roles.
- * - A flow handles one client request that needs several requests to servers.
- * - An import moves a key because a client's command needs it. If several flows need the same
- *   import, the first flow leads it, and the others wait as its followers.
- * - A record is an entry on the owner. It says that a key has been moved there. If the record also
- *   says that the source no longer has the key, the key is called "released".
- *
  * The steps are those of import_key.h: dump at the source, restore at the owner, and unlink at the
  * source. If a step has an unusual result for a key, that key leaves its batch, and is imported
  * alone, starting again from the first step. That is safe because each step may be repeated.

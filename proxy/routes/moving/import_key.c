@@ -1,4 +1,4 @@
-/* Imports one key. import_key.h defines the terms. */
+/* Imports one key. */
 #include "proxy/routes/moving/import_key.h"
 
 #include "common/proto/redis/redis_batch.h"

@@ -1,16 +1,5 @@
 /* import_key.h - moves one Redis key to its new server, because a client's command needs it.
  *
- * Terms (redis_flow.h has more):
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change, the two servers swap these roles.
- * - A flow handles one client request that needs several requests to servers.
- * - An import moves a key because a client's command needs it. If several flows need the same
- *   import, the first flow leads it, and the others wait as its followers.
- * - A record is an entry on the owner. It says that a key has been moved there. If the record also
- *   says that the source no longer has the key, the key is called "released".
- * - A kept copy is a backup of a moved key. In a storage pool, the source keeps this backup until
- *   the owner has saved the key to disk.
- *
  * An import has three steps: dump at the source, restore at the owner, and unlink at the source.
  * This order keeps the key from being lost (common/proto/redis/redis_import.h,
  * tests/model/transition_storage.pml). The source keeps the key until the owner has both the key

@@ -1,4 +1,4 @@
-/* Imports all keys of a hash tag. import_tag.h defines the terms. */
+/* Imports all keys of a hash tag. */
 #include "proxy/routes/moving/import_tag.h"
 
 #include "common/proto/redis/redis_tags.h"

@@ -1,4 +1,4 @@
-/* Tracks a worker's imports. imports.h defines the terms. */
+/* Tracks a worker's imports. */
 #include "proxy/routes/moving/imports.h"
 
 #include <stdio.h>

@@ -1,15 +1,6 @@
 /* imports.h - tracks the imports of one worker: those in progress, and a cache of completed ones.
  *
- * Terms (redis_flow.h has more):
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change, the two servers swap these roles.
- * - A flow handles one client request that needs several requests to servers.
- * - An import moves a key because a client's command needs it. If several flows need the same
- *   import, the first flow leads it, and the others wait as its followers.
- * - A record is an entry on the owner. It says that a key has been moved there. If the record also
- *   says that the source no longer has the key, the key is called "released".
- * - A mark is a value on each server that identifies the current stage of the ring change.
- * - A struct import_turn is one flow's part in an import, as its leader or as a follower.
+ * A struct import_turn is one flow's part in an import, as its leader or as a follower.
  *
  * Threads:   the worker's own.
  * Ownership: core.flows.imports, made with the first import.

@@ -1,11 +1,5 @@
 /* joined_parts.h - sends the parts of a split Redis command to their server as one command.
  *
- * Terms (redis_flow.h has more):
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change, the two servers swap these roles.
- * - A flow handles one client request that needs several requests to servers.
- * - A client's flows run in order. A flow "has its turn" when it is first in that order.
- *
  * Normally each server gets all its keys of an MSET, MGET, DEL or similar command in one request,
  * and runs that request atomically. During a ring change, such a command is split into one part for
  * each key, so that the keys move in parallel. Each part has its own flow. To preserve the

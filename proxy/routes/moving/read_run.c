@@ -1,6 +1,5 @@
-/* Answers reads without moving their keys. read_run.h defines the terms. The flows of a run are its
- * members, and the first member is its leader. A member with `moves_no_key` reads a moving key, but
- * does not import that key. */
+/* Answers reads without moving their keys. The flows of a run are its members, and the first member
+ * is its leader. A member with `moves_no_key` reads a moving key, but does not import that key. */
 #include "proxy/routes/moving/read_run.h"
 
 #include "proxy/routes/moving/imports.h"

@@ -1,18 +1,7 @@
 /* read_run.h - answers plain Redis reads of moving keys in batches, without moving the keys.
  *
- * Terms (redis_flow.h has more):
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change, the two servers swap these roles.
- * - A flow handles one client request that needs several requests to servers.
- * - A client's flows run in order. A flow "has its turn" when it is first in that order.
- * - An import moves a key to its owner because a client's command needs it.
- * - A record is an entry on the owner. It says that a key has been moved there. If the record also
- *   says that the source no longer has the key, the key is called "released".
- * - A mark is a value on each server that identifies the current stage of the ring change.
- * - A kept copy is a backup of a moved key. In a storage pool, the source keeps this backup until
- *   the owner has saved the key to disk.
- * - In the phase HOLD of a ring change, writes wait. In the next phase, DUAL, keys move, and all
- *   writes go to the owners. DUAL-R is the same phase of a rollback.
+ * In the phase HOLD of a ring change, writes wait. In the next phase, DUAL, keys move, and all
+ * writes go to the owners. DUAL-R is the same phase of a rollback.
  *
  * A *run* is a sequence of consecutive reads of one client. In the phase DUAL a run takes up to
  * three round trips, called *trips*. In each trip, the reads for one server are sent as one

@@ -1,24 +1,6 @@
 /* redis_flow.h - the state of one Redis command whose keys are moving. The files of this folder
  * share this state.
  *
- * Their terms (common/proto/redis/redis_import.h has the details):
- * - A flow handles one client request that takes several steps (flow.h). A client's flows run in
- *   order. A flow "has its turn" when it is first in that order.
- * - A key moves from its source, the old server, to its owner, the new server. In a rollback of the
- *   ring change ("the way back"), the two servers swap these roles.
- * - An import moves a key because a command needs it. If several flows need the same import, the
- *   first is its leader, and the others are followers.
- * - A record is an entry on the owner. It says that a key has been moved there.
- * - A key is called "released" if its record also says that the source no longer has the key.
- * - A mark is a value on each server that identifies the current stage of the ring change. An
- *   import uses Lua scripts, which refuse to run if the server's mark differs from the proxy's.
- * - A kept copy is a backup of a moved key. In a storage pool, the source keeps this backup until
- *   the owner has saved the key to disk.
- * - A slice is one sixteenth of the moving keys. Slices can be in different phases of the ring
- *   change.
- * - A run is a sequence of reads from one client. They are answered without moving their keys. A
- *   group is one flow for several keys of an MGET. read_run.h explains both.
- *
  * Threads:   the worker's own.
  * Ownership: a flow frees itself when it ends.
  * Errors:    an import reports them in struct import_end.

@@ -1,5 +1,5 @@
 /* A request goes to all replicas at once. The "winner" of a key is the replica whose answer the
- * client gets. rack_fan.h defines the other terms.
+ * client gets.
  *
  * Each replica may divide the keys among its servers differently. So a multi-key request is first
  * split into groups. Within any one replica, all keys of a group are on the same server. The

@@ -1,18 +1,11 @@
 /* rack_fan.h - sends a request to all replicas of its keys, and answers the client when enough of
  * them have answered. This module implements the routes whose children are replicas of each other.
  *
- * Terms:
- * - A rack is a pool that holds one replica of each key.
- * - A handle is a node of a route tree.
- * - A fan (../fan.h) is the state that a route keeps while it turns one client request into several
- *   requests to its children.
- * - The plan (rack_plan.h) lists the replicas, and says which of their answers are enough.
- * - Healing (../heal) repairs the Redis replicas that have missed a write.
- * - Filling a server means copying all its keys to it from other racks, after it has lost its data.
- * - If a replica has missed a write of a key, an up-to-date replica answers for that key instead.
- *   The up-to-date replica is called the stand-in.
- * - A SpoolRoute sits above one memcached replica. If that replica misses a write, the SpoolRoute
- *   saves a delete of the key, and sends the delete later to remove the stale value.
+ * The plan (rack_plan.h) lists the replicas, and says which of their answers are enough. If a
+ * replica has missed a write of a key, an up-to-date replica answers for that key instead. The
+ * up-to-date replica is called the stand-in. A SpoolRoute sits above one memcached replica. If that
+ * replica misses a write, the SpoolRoute saves a delete of the key, and sends the delete later to
+ * remove the stale value.
  *
  * Threads:   all workers share a handle; each request belongs to one worker.
  * Ownership: part of a snapshot.

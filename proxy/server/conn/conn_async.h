@@ -1,9 +1,9 @@
 /* conn_async.h - limits how many asynchronous requests, and how many unwanted replies, a server
  * connection takes.
  *
- * A request is asynchronous if no client waits for its reply; the code calls that "unheard".
- * Because clients do not wait, they keep causing such requests at full speed even if the server is
- * slow. So without a limit, the requests would pile up.
+ * A request is asynchronous if no client waits for its reply. Because clients do not wait, they
+ * keep causing such requests at full speed even if the server is slow. So without a limit, the
+ * requests would pile up.
  *
  * A reply is unwanted if nobody waits for it when it arrives, for example because its request has
  * timed out.

@@ -1,5 +1,4 @@
-/* conn_confirm.h and conn_check.h explain the terms. One more: a "poll" is a pop that the proxy
- * sends on behalf of a blocking command, such as BLPOP. */
+/* A "poll" is a pop that the proxy sends on behalf of a blocking command, such as BLPOP. */
 #include "proxy/server/conn/conn_confirm.h"
 
 #include <stdlib.h>

@@ -1,12 +1,7 @@
 /* conn_gutter.h - what a connection does in a pool with a gutter. It detects a silent server, and
  * hands its unanswered requests to the gutter.
  *
- * Terms (routes/gutter/gutter_gate.h has more):
- * - The *gutter* is a fallback cache. While a server is unavailable, the pool's other servers hold
- *   values for its keys.
- * - To *give back* a request is to take it off this connection, so that the gutter can answer it.
- * - A *pending delete* is a delete that the proxy sends later to a server that has missed a write.
- *   It removes the server's stale value.
+ * To *give back* a request is to take it off this connection, so that the gutter can answer it.
  *
  * The gutter needs the bytes of a request that is given back. So the connection keeps the bytes of
  * each sent request until its reply has come. That costs a few instructions for each write to the

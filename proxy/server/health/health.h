@@ -11,10 +11,7 @@
  *   DEST_FENCED   The server's label, a key that the coordinator writes, shows that our topology
  *                 is outdated. Requests fail at once.
  *
- * Terms:
- * - A *probe* is a request that tests whether the server is back.
- * - A *late write* has timed out, but the server may still run it.
- * - The *gutter* is a fallback cache: the pool's other servers stand in for a server that is down.
+ * A *late write* has timed out, but the server may still run it.
  *
  * Threads:   a worker's own. Each worker has its own state for each server.
  * Ownership: struct health is private to this module. The caller zeroes it before its first use.

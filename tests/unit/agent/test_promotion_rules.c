@@ -15,7 +15,7 @@ static struct server_case c;
 static struct instance instances[3];
 static struct instance *const a = &instances[0], *const b = &instances[1], *const d = &instances[2];
 static struct step step;
-static uint64_t batch_us = 1000; /* how long an order takes */
+static uint64_t batch_us = 1000; /* how long a batch takes */
 
 #define SET(field, text) snprintf(field, sizeof(field), "%s", text)
 
@@ -27,7 +27,7 @@ static void pass(uint64_t us)
 		if (instances[i].is_answering) instances[i].view.asked_us = c.now_us;
 }
 
-/* Ask for a step. A record is written, and an order counts as done; the test changes the views. */
+/* Ask for a step. A record is written, and a batch counts as done; the test changes the views. */
 static enum step_kind next(void)
 {
 	pass(1000);
@@ -146,7 +146,7 @@ START_TEST(test_all_followers_are_detached_before_the_furthest_is_chosen)
 	expect(STEP_RECORD, NULL);
 	expect(STEP_DETACH, b);
 	expect(STEP_DETACH, d);
-	d->view.role.offset = 200; /* it went on until it was cut */
+	d->view.role.offset = 200; /* it went on until it was detached */
 	d->view.progress++;
 	expect_promotion(d);
 	ck_assert(c.record.alone); /* b lacks writes */
@@ -322,7 +322,7 @@ START_TEST(test_alone_is_set_before_one_copy_and_cleared_after_two)
 	ck_assert_uint_eq(step.copies, 2);
 	a->view.copies = 2;
 	a->view.min_replicas = 1;
-	a->view.role.offset = 300; /* acknowledged without a copy, before the mark */
+	a->view.role.offset = 300; /* acknowledged without a replica, before the mark */
 	ck_assert_int_eq(next(), STEP_NONE);
 	b->view.role.offset = 300;
 	expect(STEP_RECORD, NULL);
@@ -375,7 +375,7 @@ START_TEST(test_an_unverified_primary_is_left_as_it_is_until_all_instances_answe
 }
 END_TEST
 
-/* 0: all goes well. 1: the target stays behind. 2: the pause ends before the cut. */
+/* 0: all goes well. 1: the target stays behind. 2: the pause ends before the detaching. */
 START_TEST(test_a_planned_promotion)
 {
 	c.has_wish = true;
@@ -426,7 +426,7 @@ START_TEST(test_only_an_instance_of_this_server_may_join_with_keys)
 }
 END_TEST
 
-/* Take steps until none is left. True if one of them was `kind`, for `copy`. */
+/* Take steps until none is left. True if one of them was `kind`, for `instance`. */
 static bool comes(enum step_kind kind, const struct instance *instance)
 {
 	for (int i = 0; i < 20 && next() != STEP_NONE; i++) {

@@ -1,4 +1,4 @@
-/* Which copy of a key is right: common/proto/redis/redis_heal.h. Rack 0 is the target. */
+/* Which replica of a key is right: common/proto/redis/redis_heal.h. Rack 0 is the target. */
 #include <check.h>
 #include <stdlib.h>
 
