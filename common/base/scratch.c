@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/base/utf8.h"
 
 char *scratch_reserve(struct scratch *s, size_t more)
 {
@@ -96,16 +97,11 @@ void text_make_printable(char *text)
 
 void text_make_valid(char *text)
 {
-	json_t *whole = json_string(text);
-	for (char *p = text; !whole && *p;) {
-		size_t n = 1;
-		while ((p[n] & 0xc0) == 0x80) n++;
-		json_t *letter = json_stringn(p, n);
-		if (!letter) memset(p, '?', n);
-		json_decref(letter);
-		p += n;
+	for (size_t at = 0, n = strlen(text); at < n;) {
+		const size_t bytes = utf8_decode((struct slice){ text + at, n - at }).bytes;
+		if (bytes == 0) text[at++] = '?';
+		else at += bytes;
 	}
-	json_decref(whole);
 }
 
 void scratch_trim(struct scratch *s, size_t keep)

@@ -15,6 +15,7 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/utf8.h"
 #include "common/net/net.h"
 
 struct http_pages {
@@ -257,21 +258,12 @@ void http_pages_free(struct http_pages **h)
 
 /* --- text ---------------------------------------------------------------------------------- */
 
-/* Length of the UTF-8 character at p (1..4), or 0. Overlong forms and surrogates pass: names come
- * through a YAML or JSON parser that refuses them. */
-static size_t prom_utf8_length(const unsigned char *p)
-{
-	size_t n = *p < 0x80 ? 1 : *p >= 0xc2 && *p < 0xe0 ? 2 : (*p & 0xf0) == 0xe0 ? 3 : 4;
-	if (n == 4 && (*p & 0xf8) != 0xf0) return 0;
-	for (size_t i = 1; i < n; i++)
-		if ((p[i] & 0xc0) != 0x80) return 0;
-	return n;
-}
-
 void prom_put_escaped(struct scratch *out, const char *text)
 {
-	for (const unsigned char *p = (const unsigned char *)text; *p;) {
-		size_t n = prom_utf8_length(p);
+	const char *end = text + strlen(text);
+	for (const char *p = text; p < end;) {
+		const struct utf8_char c = utf8_decode((struct slice){ p, (size_t)(end - p) });
+		size_t n = c.bytes;
 		if (n == 0) {
 			scratch_puts(out, SLICE("?"));
 			n = 1;
@@ -279,7 +271,7 @@ void prom_put_escaped(struct scratch *out, const char *text)
 			scratch_printf(out, "\\%c", *p);
 		} else if (*p == '\n') {
 			scratch_puts(out, SLICE("\\n"));
-		} else if (*p < 0x20) {
+		} else if (c.code < 0x20) {
 			scratch_puts(out, SLICE("?")); /* Prometheus has no escape for it */
 		} else {
 			scratch_put(out, p, n);

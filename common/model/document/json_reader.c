@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/scratch.h"
+#include "common/base/utf8.h"
 
 enum { REPLACEMENT = 0xfffd, HIGH_SURROGATE = 0xd800, LOW_SURROGATE = 0xdc00, SURROGATES = 0x400 };
 
@@ -114,19 +115,10 @@ static uint32_t read_escape(struct json_reader *j)
 /* Read one UTF-8 character. Returns 0 for a control character or invalid UTF-8. */
 static uint32_t read_character(struct json_reader *j)
 {
-	static const uint32_t least[] = { 0, 0x80, 0x800, 0x10000 };
-	const int first = peek(j);
-	if ((first < ' ' && first != '\t') || (first >= 0x80 && first < 0xc0) || first >= 0xf8)
-		return 0;
-	const unsigned more = (first >= 0xc0) + (first >= 0xe0) + (first >= 0xf0);
-	uint32_t code = more == 0 ? (uint32_t)first : (uint32_t)first & 0x3fu >> more;
-	advance(j);
-	for (unsigned i = 0; i < more; i++) {
-		if (peek(j) < 0x80 || peek(j) >= 0xc0) return 0;
-		code = code << 6 | ((uint32_t)peek(j) & 0x3f);
-		advance(j);
-	}
-	return code < least[more] || code > 0x10ffff || is_surrogate(code) ? 0 : code;
+	const struct utf8_char c = utf8_decode((struct slice){ j->p, (size_t)(j->end - j->p) });
+	if (c.code < ' ' && c.code != '\t') return 0;
+	for (uint32_t i = 0; i < c.bytes; i++) advance(j);
+	return c.code;
 }
 
 static bool read_string(struct json_reader *j, struct scratch *out)

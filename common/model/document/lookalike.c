@@ -1,5 +1,7 @@
 #include "common/model/document/lookalike.h"
 
+#include "common/base/utf8.h"
+
 static const struct {
 	uint32_t first, last;
 	const char *what;
@@ -38,26 +40,11 @@ static const struct {
 	{ 0xe0000, 0xe01ef, "an invisible character" },
 };
 
-/* The code point that begins at text.p[at]; 0 for ASCII and for invalid UTF-8. */
-static uint32_t code_at(struct slice text, size_t at)
-{
-	const unsigned char *p = (const unsigned char *)text.p + at;
-	if (p[0] < 0xc2) return 0;
-	const size_t bytes = 2u + (p[0] >= 0xe0) + (p[0] >= 0xf0);
-	if (text.n - at < bytes) return 0;
-	uint32_t code = p[0] & (0x7fu >> bytes);
-	for (size_t i = 1; i < bytes; i++) {
-		if ((p[i] & 0xc0u) != 0x80) return 0;
-		code = code << 6u | (p[i] & 0x3fu);
-	}
-	return code;
-}
-
 bool lookalike_find(struct slice text, struct lookalike *out)
 {
 	for (size_t at = 0; at < text.n; at++) {
-		const uint32_t code = code_at(text, at);
-		for (size_t i = 0; code != 0 && i < sizeof(ranges) / sizeof(ranges[0]); i++) {
+		const uint32_t code = utf8_decode((struct slice){ text.p + at, text.n - at }).code;
+		for (size_t i = 0; code >= 0x80 && i < sizeof(ranges) / sizeof(ranges[0]); i++) {
 			if (code < ranges[i].first || code > ranges[i].last) continue;
 			*out = (struct lookalike){ code, ranges[i].what };
 			return true;

@@ -5,30 +5,17 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/base/utf8.h"
 #include "common/model/document/secret_text.h"
-
-/* Length of the UTF-8 character at `s`, 0 when it is broken or a control character. */
-static size_t report_char_length(const unsigned char *s)
-{
-	size_t n = s[0] < 0x80 ? 1 : s[0] < 0xc2 ? 0 : s[0] < 0xe0 ? 2 : s[0] < 0xf0 ? 3 : 4;
-	if (n == 0 || s[0] > 0xf4 || s[0] < 0x20 || s[0] == 0x7f) return 0;
-	for (size_t i = 1; i < n; i++)
-		if ((s[i] & 0xc0) != 0x80) return 0;
-	/* overlong forms, surrogates, beyond U+10FFFF, and the C1 controls */
-	if ((s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f) ||
-	    (s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f) ||
-	    (s[0] == 0xc2 && s[1] < 0xa0))
-		return 0;
-	return n;
-}
 
 /* Messages end on terminals and in JSON: neither may be fed what a file's author chose. */
 static void report_make_safe(char *text)
 {
-	for (unsigned char *s = (unsigned char *)text; *s != '\0';) {
-		size_t n = report_char_length(s);
-		if (n == 0) *s = '?';
-		s += n == 0 ? 1 : n;
+	for (size_t at = 0, n = strlen(text); at < n;) {
+		const struct utf8_char c = utf8_decode((struct slice){ text + at, n - at });
+		const bool is_control = c.code < 0x20 || (c.code >= 0x7f && c.code < 0xa0);
+		if (c.bytes == 0 || is_control) text[at++] = '?';
+		else at += c.bytes;
 	}
 }
 
