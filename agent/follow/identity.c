@@ -10,6 +10,7 @@
 #include "agent/store/mirror.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
@@ -54,7 +55,7 @@ static void make_random(char out[RANDOM_CHARS + 1])
 {
 	unsigned char bytes[RANDOM_CHARS / 2];
 	random_bytes(bytes, sizeof(bytes));
-	for (size_t i = 0; i < sizeof(bytes); i++) snprintf(out + 2 * i, 3, "%02x", bytes[i]);
+	hex_encode(bytes, sizeof(bytes), out);
 }
 
 /* `anew`: not the one on the disk, which another process has, too. */

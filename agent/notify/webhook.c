@@ -7,6 +7,7 @@
 #include "agent/config/agent_values.h"
 #include "agent/notify/external.h"
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -100,8 +101,7 @@ static void hook_sign(const struct hook *h, const struct note *n, char header[12
 		  &bytes))
 		abort();
 	int used = snprintf(header, 128, "X-Twinring-Signature: sha256=");
-	for (unsigned i = 0; i < bytes; i++)
-		used += snprintf(header + used, 128 - (size_t)used, "%02x", mac[i]);
+	hex_encode(mac, bytes, header + used);
 }
 
 static void hook_set_headers(struct hook *h, const struct note *n)

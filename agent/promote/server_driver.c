@@ -8,6 +8,7 @@
 #include "agent/promote/lag.h"
 #include "agent/promote/rules.h"
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/replication.h"
@@ -217,8 +218,7 @@ static void new_password(struct member *m)
 {
 	unsigned char bytes[PASSWORD_BYTES];
 	random_bytes(bytes, sizeof(bytes));
-	for (size_t i = 0; i < sizeof(bytes); i++)
-		snprintf(m->password + 2 * i, 3, "%02x", bytes[i]);
+	hex_encode(bytes, sizeof(bytes), m->password);
 }
 
 static void send_batch(struct server_driver *s, const struct step *step)

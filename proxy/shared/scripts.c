@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/disk.h"
+#include "common/base/hex.h"
 #include "common/base/list.h"
 #include "common/base/memory.h"
 
@@ -77,6 +78,7 @@ void scripts_free(struct scripts **s)
 
 /* --- digests ------------------------------------------------------------------------------- */
 
+/* Each EVALSHA comes here. With hex_decode(), a digest takes 122 ns instead of 28 ns. */
 static int hex_digit(char c)
 {
 	if (c >= '0' && c <= '9') return c - '0';
@@ -174,9 +176,7 @@ void scripts_list_named(struct scripts *s, struct scratch *out)
 {
 	const struct kept_script *x;
 	pthread_mutex_lock(&s->lock);
-	TAILQ_FOREACH (x, &s->named, entry)
-		for (size_t i = 0; i < sizeof(x->digest.bytes); i++)
-			scratch_printf(out, "%02x", x->digest.bytes[i]);
+	TAILQ_FOREACH (x, &s->named, entry) hex_put(out, x->digest.bytes, sizeof(x->digest.bytes));
 	pthread_mutex_unlock(&s->lock);
 }
 

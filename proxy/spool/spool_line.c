@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 
 #define COMMAND "delete "
 
@@ -37,16 +38,6 @@ bool key_is_plain(struct slice key)
 
 /* --- writing ------------------------------------------------------------------------------- */
 
-static json_t *bytes_to_hex(struct slice bytes)
-{
-	struct scratch hex = { 0 };
-	for (size_t i = 0; i < bytes.n; i++)
-		scratch_printf(&hex, "%02x", (unsigned char)bytes.p[i]);
-	json_t *text = json_stringn(hex.p, hex.n);
-	scratch_fini(&hex);
-	return text;
-}
-
 void spool_line_write(const struct kept_delete *d, enum spool_format format, struct scratch *out)
 {
 	const struct slice key = { d->key, d->key_bytes };
@@ -58,7 +49,7 @@ void spool_line_write(const struct kept_delete *d, enum spool_format format, str
 		json_decref(text);
 	} else {
 		what = json_pack("{s:o, s:s, s:o}", "h", json_sprintf("[%s]:%u", d->host, d->port),
-				 "p", d->pool, text ? "k" : "x", text ? text : bytes_to_hex(key));
+				 "p", d->pool, text ? "k" : "x", text ? text : hex_json(key));
 	}
 	json_t *line = json_pack("[s, I, s, o?]", is_first ? "AS1.0" : "AS2.0",
 				 (json_int_t)d->time_s, "C", what);
@@ -97,11 +88,10 @@ static bool key_take(struct kept_delete *d, struct slice text, bool is_latin1)
 
 static bool key_take_hex(struct kept_delete *d, const char *hex)
 {
-	for (; hex[0] && hex[1] && d->key_bytes < MC_KEY_MAX; hex += 2) {
-		const char digits[3] = { hex[0], hex[1], '\0' };
-		d->key[d->key_bytes++] = (char)strtoul(digits, NULL, 16);
-	}
-	return d->key_bytes > 0 && !*hex;
+	const struct slice digits = slice_of(hex);
+	if (digits.n == 0 || digits.n / 2 > MC_KEY_MAX || !hex_decode(digits, d->key)) return false;
+	d->key_bytes = digits.n / 2;
+	return true;
 }
 
 static bool server_take(struct kept_delete *d, struct slice host, uint64_t port)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/base/hex.h"
 #include "common/base/scratch.h"
 #include "common/base/utf8.h"
 
@@ -76,15 +77,9 @@ static bool is_surrogate(uint32_t code)
  * there is no such escape. */
 static uint32_t peek_code(const struct json_reader *j)
 {
-	static const char digits[] = "0123456789abcdef0123456789ABCDEF";
-	uint32_t code = 0;
+	unsigned char code[2];
 	if (j->end - j->p < 6 || j->p[0] != '\\' || j->p[1] != 'u') return 0;
-	for (int i = 2; i < 6; i++) {
-		const char *digit = j->p[i] ? strchr(digits, j->p[i]) : NULL;
-		if (!digit) return 0;
-		code = code << 4 | (uint32_t)(digit - digits) % 16;
-	}
-	return code;
+	return hex_decode((struct slice){ j->p + 2, 4 }, code) ? code[0] * 256u + code[1] : 0;
 }
 
 static void skip_code(struct json_reader *j)

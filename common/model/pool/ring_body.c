@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/hex.h"
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication.h"
@@ -36,8 +37,7 @@ void ring_body_hash(struct slice body, char hex_out[RING_HEX_CHARS + 1])
 	unsigned char digest[EVP_MAX_MD_SIZE];
 	unsigned int n = 0;
 	if (EVP_Digest(body.p, body.n, digest, &n, EVP_sha256(), NULL) != 1) abort();
-	for (unsigned i = 0; i < RING_HEX_CHARS / 2; i++)
-		snprintf(hex_out + 2 * (size_t)i, 3, "%02x", digest[i]);
+	hex_encode(digest, RING_HEX_CHARS / 2, hex_out);
 }
 
 /* Without ejections: they belong to the state, not to the ring. */

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <xxhash.h>
 
@@ -138,18 +139,9 @@ bool mc_base64(struct slice text, struct scratch *out)
 
 void mc_put_base64(struct slice key, struct scratch *out)
 {
-	static const char digits[] =
-	    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	const unsigned char *p = (const unsigned char *)key.p;
-	for (size_t left = key.n; left > 0; left -= left < 3 ? left : 3, p += 3) {
-		uint32_t bits = (uint32_t)p[0] << 16;
-		if (left > 1) bits |= (uint32_t)p[1] << 8;
-		if (left > 2) bits |= p[2];
-		char four[4] = { digits[bits >> 18], digits[bits >> 12 & 63],
-				 left > 1 ? digits[bits >> 6 & 63] : '=',
-				 left > 2 ? digits[bits & 63] : '=' };
-		scratch_put(out, four, sizeof(four));
-	}
+	/* EVP_EncodeBlock() also writes a NUL. */
+	unsigned char *to = (unsigned char *)scratch_reserve(out, (key.n + 2) / 3 * 4 + 1);
+	out->n += (size_t)EVP_EncodeBlock(to, (const unsigned char *)key.p, (int)key.n);
 }
 
 /* --- the line ------------------------------------------------------------------------------ */

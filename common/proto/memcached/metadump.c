@@ -1,13 +1,7 @@
 #include "common/proto/memcached/metadump.h"
 
+#include "common/base/hex.h"
 #include "common/base/scratch.h"
-
-static int hex(char c)
-{
-	if (c >= '0' && c <= '9') return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 /* Decode "a%20b" to "a b". Returns false if the result is not a valid key. */
 static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
@@ -19,8 +13,8 @@ static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
 			out[n++] = in.p[i];
 			continue;
 		}
-		if (i + 2 >= in.n || hex(in.p[i + 1]) < 0 || hex(in.p[i + 2]) < 0) return false;
-		out[n++] = (char)(hex(in.p[i + 1]) << 4 | hex(in.p[i + 2]));
+		if (i + 2 >= in.n || !hex_decode((struct slice){ in.p + i + 1, 2 }, &out[n++]))
+			return false;
 		i += 2;
 	}
 	*n_out = n;

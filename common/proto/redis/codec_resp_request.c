@@ -6,6 +6,7 @@
  */
 #include <strings.h>
 
+#include "common/base/hex.h"
 #include "common/model/pool/label.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
@@ -373,13 +374,6 @@ const struct codec codec_resp = {
  * Words are split as redis splits them and written to parser->tmp as an array, so that servers
  * only ever see arrays. */
 
-static int hex_digit(char c)
-{
-	if (c >= '0' && c <= '9') return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static char unescape(char c)
 {
 	static const char from[] = "nrtba", to[] = "\n\r\t\b\a";
@@ -399,14 +393,9 @@ static bool read_quoted(struct slice line, size_t *at, char *out, size_t *n)
 			return i + 1 == line.n || resp_is_blank(line.p[i + 1]);
 		}
 		if (c == '\\' && i + 1 < line.n) {
-			int high = -1, low = -1;
 			char next = line.p[i + 1];
-			if (quote == '"' && next == 'x' && i + 3 < line.n) {
-				high = hex_digit(line.p[i + 2]);
-				low = hex_digit(line.p[i + 3]);
-			}
-			if (high >= 0 && low >= 0) {
-				c = (char)(high * 16 + low);
+			if (quote == '"' && next == 'x' && i + 3 < line.n &&
+			    hex_decode((struct slice){ line.p + i + 2, 2 }, &c)) {
 				i += 3;
 			} else if (quote == '"') {
 				c = unescape(next);

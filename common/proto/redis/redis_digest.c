@@ -5,17 +5,16 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "common/base/hex.h"
 #include "common/proto/redis/codec_resp.h"
 
 void redis_digest_compute(struct slice text, char digits_out[REDIS_DIGEST_CHARS])
 {
-	static const char hex[] = "0123456789abcdef";
+	char digits[REDIS_DIGEST_CHARS + 1];
 	unsigned char digest[EVP_MAX_MD_SIZE];
 	if (EVP_Digest(text.p, text.n, digest, NULL, EVP_sha1(), NULL) != 1) abort();
-	for (size_t i = 0; i < REDIS_DIGEST_CHARS / 2; i++) {
-		digits_out[2 * i] = hex[digest[i] >> 4];
-		digits_out[2 * i + 1] = hex[digest[i] & 15];
-	}
+	hex_encode(digest, REDIS_DIGEST_CHARS / 2, digits);
+	memcpy(digits_out, digits, REDIS_DIGEST_CHARS);
 }
 
 /* Returns the script's SHA-1 from the cache, which is keyed by XXH3. Computing the SHA-1 takes some

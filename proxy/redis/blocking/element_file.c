@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/disk.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
@@ -21,39 +22,13 @@ static const struct file_kind {
 
 enum { FILE_KINDS = sizeof(file_kinds) / sizeof(file_kinds[0]) };
 
-static const char hex_digits[] = "0123456789abcdef";
-
 /* --- lists --------------------------------------------------------------------------------- */
-
-static json_t *hex_of(struct slice bytes)
-{
-	char *text = xmalloc(2 * bytes.n + 1);
-	for (size_t i = 0; i < bytes.n; i++) {
-		text[2 * i] = hex_digits[(unsigned char)bytes.p[i] / 16];
-		text[2 * i + 1] = hex_digits[(unsigned char)bytes.p[i] % 16];
-	}
-	json_t *hex = json_stringn(text, 2 * bytes.n);
-	free(text);
-	return hex;
-}
-
-/* Decodes the hex string `hex` into `out`. Returns false if it is not valid. */
-static bool hex_read(const json_t *hex, char *out)
-{
-	const char *text = json_string_value(hex);
-	const size_t n = json_string_length(hex);
-	if (text == NULL || n % 2 != 0 || strspn(text, hex_digits) != n) return false;
-	for (size_t i = 0; i < n; i += 2)
-		out[i / 2] = (char)((strchr(hex_digits, text[i]) - hex_digits) * 16 +
-				    (strchr(hex_digits, text[i + 1]) - hex_digits));
-	return true;
-}
 
 void element_list_add(json_t *list, const struct kept_elements *kept)
 {
 	json_t *arguments = json_array();
 	for (uint32_t i = 0; i < kept->undo.argc; i++)
-		json_array_append_new(arguments, hex_of(kept->undo.argv[i]));
+		json_array_append_new(arguments, hex_json(kept->undo.argv[i]));
 	json_t *entry =
 	    json_pack("{s:s, s:s*, s:s, s:s, s:I, s:s, s:o}", "pool", kept->pool, "server",
 		      kept->server, "process", kept->origin.process, "history",
@@ -104,8 +79,9 @@ static bool entry_read(json_t *entry, void (*fn)(void *ctx, const struct kept_el
 	bool is_good = true;
 	for (uint32_t i = 0; i < kept.undo.argc && is_good; i++) {
 		const json_t *hex = json_array_get(arguments, i);
-		is_good = hex_read(hex, text);
-		argv[i] = (struct slice){ text, json_string_length(hex) / 2 };
+		const struct slice digits = { json_string_value(hex), json_string_length(hex) };
+		is_good = digits.p != NULL && hex_decode(digits, text);
+		argv[i] = (struct slice){ text, digits.n / 2 };
 		text += argv[i].n;
 	}
 	kept.undo.argv = argv;
