@@ -249,38 +249,8 @@ chaos-mutations: check-build-chaos ## does that test notice when a rule is switc
 
 .PHONY: bench bench-tools
 bench-tools: $(BENCH_TOOLS)
-bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick; each feature: BENCH=features; a cache's servers die: BENCH=life; with Sentinel: BENCH=failover; with one Redis: BENCH=queues; from 3 to 24 nodes: BENCH=racks; with Redis Cluster: BENCH=resharding; large fleets: BENCH=fleet; the local cache: BENCH=local-cache; memory and large dumps: BENCH=sizes; idle proxies: BENCH=server-load; the gutter's notes: BENCH=missed-writes
-ifeq ($(firstword $(BENCH)),failover)
-	@$(MAKE) --no-print-directory all
-	@/usr/bin/python3 -B tests/bench/failover.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),resharding)
-	@$(MAKE) --no-print-directory all
-	@/usr/bin/python3 -B tests/bench/resharding.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),features)
-	@$(MAKE) --no-print-directory all
-	@/usr/bin/python3 -B tests/bench/features.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),life)
-	@$(MAKE) --no-print-directory all
-	@/usr/bin/python3 -B tests/bench/life.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),fleet)
-	@$(MAKE) --no-print-directory all
-	@/usr/bin/python3 -B tests/bench/fleet.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),sizes)
-	@$(MAKE) --no-print-directory all
-	@/usr/bin/python3 -B tests/bench/sizes.py --build $(B)
-else ifeq ($(firstword $(BENCH)),server-load)
-	@/usr/bin/python3 -B tests/bench/server_load.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),missed-writes)
-	@/usr/bin/python3 -B tests/bench/missed_writes.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),racks)
-	@/usr/bin/python3 -B tests/bench/racks.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),local-cache)
-	@/usr/bin/python3 -B tests/bench/local_cache.py --build $(B) $(wordlist 2,99,$(BENCH))
-else ifeq ($(firstword $(BENCH)),queues)
-	@/usr/bin/python3 -B tests/bench/queues.py --build $(B) $(wordlist 2,99,$(BENCH))
-else
-	@/usr/bin/python3 tests/bench/run.py --build $(B) $(BENCH)
-endif
+bench: all bench-tools ## compare with nutcracker; BENCH=--quick is shorter; BENCH=--help lists the other benchmarks
+	@/usr/bin/python3 -B tests/bench/run.py --build $(B) $(BENCH)
 
 # --- fuzzing: make fuzz T=codec_resp_request SECS=60; T=all for each in turn ---------------------------
 FUZZ   := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c))

@@ -43,6 +43,19 @@ PARTS = {  # name: what it measures
     "takeover": "new processes take over under load",
     "neighbours": "latency beside clients that misbehave",
 }
+OTHERS = {  # benchmarks that are programs of their own: what each measures
+    "features": "each feature beside a control",
+    "life": "a cache whose servers die and return",
+    "failover": "a primary that fails, beside Sentinel",
+    "queues": "blocking pops and WATCH, beside one Redis",
+    "racks": "from 3 to 24 nodes",
+    "resharding": "a ring change, beside Redis Cluster",
+    "fleet": "large fleets",
+    "local-cache": "what the local cache saves and costs",
+    "sizes": "memory, and large dumps",
+    "server-load": "what idle proxies cost a server",
+    "missed-writes": "the gutter's pending deletes",
+}
 POLICIES = {"batch": os.SCHED_BATCH, "rr": os.SCHED_RR, "other": os.SCHED_OTHER}
 MEMORY_OF = ["nutcracker", "twinring"]
 LOAD_AT_START = os.getloadavg()[0]
@@ -175,8 +188,21 @@ def chosen(text, known, what):
     return names
 
 
+def run_other():
+    """Replaces this process if the first word after `--build DIR` names one of OTHERS."""
+    words = sys.argv[1:]
+    at = 2 if words[:1] == ["--build"] else 0
+    if at < len(words) and words[at] in OTHERS:
+        name = words.pop(at).replace("-", "_")
+        program = os.path.join(os.path.dirname(__file__), f"{name}.py")
+        os.execv(sys.executable, [sys.executable, "-B", program, *words])
+
+
 def parse_args():
-    p = argparse.ArgumentParser(description=__doc__)
+    others = "".join(f"\n  {name:15}{what}" for name, what in OTHERS.items())
+    p = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+        epilog=f"other benchmarks, run as `run.py [--build DIR] NAME [OPTION...]`:{others}")
     p.add_argument("--build", default="build/release", help="where the programs are")
     p.add_argument("--parts", default=",".join(PARTS),
                    help="; ".join(f"{k}: {v}" for k, v in PARTS.items()))
@@ -261,6 +287,7 @@ def bench(args, workdir):
 
 
 def main():
+    run_other()
     args = parse_args()
     # Explicitly: a shell starts background jobs with SIGINT ignored.
     signal.signal(signal.SIGINT, signal.default_int_handler)
