@@ -260,6 +260,11 @@ struct node *yaml_parse(const char *text, size_t n, struct report *r)
 	return b.root;
 }
 
+/* libyaml's emitter cannot replace the writer below:
+ * - It never indents a list below its key, as the manual and the users' specs do.
+ * - It does not quote texts such as `no` or `123`, so emit_is_plain() would have to stay.
+ * - Its escapes, such as \e and \U0001F600, would break a spec in JSON that twinringctl edits. */
+
 enum { EMIT_STEP = 2 };
 
 static const char plain_bytes[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
