@@ -90,7 +90,7 @@ bool request_count_slow(struct core *core, const struct request *req, const stru
 
 /* When a server stalls, thousands of requests are slow: no printing here. */
 void request_note_slow(struct core *core, const struct request *req, const struct answer *a,
-		       const struct noted_client *client)
+		       const struct notable_client *client)
 {
 	const struct stats_pool *stats = req->pool->stats;
 	uint64_t took_us = core_now(core) - req->start_us;
@@ -128,7 +128,7 @@ static void note_large(struct core *core, const struct request *req, struct larg
 }
 
 void request_note_large(struct core *core, const struct route *entry, struct request *req,
-			const struct noted_client *client)
+			const struct notable_client *client)
 {
 	struct large_value v = { .bytes = req->cmd->consumed,
 				 .key = noted_key(req->key),
@@ -137,7 +137,7 @@ void request_note_large(struct core *core, const struct route *entry, struct req
 }
 
 void request_note_large_reply(struct core *core, const struct request *req, const struct answer *a,
-			      const struct noted_client *client)
+			      const struct notable_client *client)
 {
 	struct large_value v = { .bytes = a->chain ? a->chain->bytes : a->bytes.n,
 				 .is_reply = true,
@@ -189,7 +189,7 @@ uint32_t sample_weight(struct core *core)
 }
 
 void request_sample(struct core *core, const struct route *entry, struct request *req,
-		    const struct noted_client *client, uint32_t weight)
+		    const struct notable_client *client, uint32_t weight)
 {
 	const struct command *cmd = req->cmd;
 	const struct stats_pool *stats = req->pool->stats;

@@ -19,9 +19,9 @@
  * 0: it is none. */
 uint32_t sample_weight(struct core *core);
 void request_sample(struct core *core, const struct route *entry, struct request *req,
-		    const struct noted_client *client, uint32_t weight);
+		    const struct notable_client *client, uint32_t weight);
 void request_note_large(struct core *core, const struct route *entry, struct request *req,
-			const struct noted_client *client);
+			const struct notable_client *client);
 /* For a command with op_info.scripts: keep what it calls, in case that it turns out to be slow. */
 void request_keep_script(struct request *req);
 
@@ -46,9 +46,9 @@ struct noted_slow {
 bool request_count_slow(struct core *core, const struct request *req, const struct answer *a,
 			uint32_t client, struct noted_slow *noted);
 void request_note_slow(struct core *core, const struct request *req, const struct answer *a,
-		       const struct noted_client *client);
+		       const struct notable_client *client);
 void request_note_large_reply(struct core *core, const struct request *req, const struct answer *a,
-			      const struct noted_client *client);
+			      const struct notable_client *client);
 /* For request.is_sample. */
 void request_note_server(const struct request *req, const struct answer *a);
 

@@ -263,12 +263,12 @@ static void client_hold_answer(struct client_conn *c, struct request *req, const
 	}
 }
 
-static void client_describe(const struct client_conn *c, struct noted_client *out)
+static void client_describe(const struct client_conn *c, struct notable_client *out)
 {
 	const int fd = io_watch_fd(&c->watch);
 	const struct session_names *names = c->session.names;
 	struct ucred process;
-	*out = (struct noted_client){ .address.len = sizeof(out->address.ss) };
+	*out = (struct notable_client){ .address.len = sizeof(out->address.ss) };
 	if (io_peer_addr(fd, (struct sockaddr *)&out->address.ss, &out->address.len) != 0)
 		out->address.len = 0;
 	if (out->address.ss.ss_family == AF_UNIX && io_peer_process(fd, &process) == 0)
@@ -281,7 +281,7 @@ static __attribute__((cold, noinline)) void
 client_note_answer(const struct client_conn *c, const struct request *req, const struct answer *a)
 {
 	struct core *core = &c->worker->core;
-	struct noted_client client;
+	struct notable_client client;
 	if (req->is_sample) request_note_server(req, a);
 	if (core_now(core) - req->start_us < core->inspection.slow_us ||
 	    !request_count_slow(core, req, a, c->id, &c->worker->noted_slow))
@@ -293,7 +293,7 @@ client_note_answer(const struct client_conn *c, const struct request *req, const
 static __attribute__((cold, noinline)) void
 client_note_large(const struct client_conn *c, const struct request *req, const struct answer *a)
 {
-	struct noted_client client;
+	struct notable_client client;
 	client_describe(c, &client);
 	request_note_large_reply(&c->worker->core, req, a, &client);
 }
@@ -580,7 +580,7 @@ __attribute__((cold, noinline)) void client_inspect(struct client_conn *c,
 	struct core *core = &c->worker->core;
 	const uint32_t weight = sample_weight(core);
 	const bool is_large = req->cmd->consumed >= core->inspection.large_bytes;
-	struct noted_client client;
+	struct notable_client client;
 	if (weight > 0 || is_large) client_describe(c, &client);
 	if (weight > 0) request_sample(core, entry, req, &client, weight);
 	if (is_large) request_note_large(core, entry, req, &client);

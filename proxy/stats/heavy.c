@@ -20,7 +20,7 @@ enum {
 
 struct client_tally {
 	struct top_tally tally;
-	struct noted_client clients[TALLY_PLACES];
+	struct notable_client clients[TALLY_PLACES];
 };
 
 /* Each sample is counted twice: for its client, and for its IP address. A client that reconnects
@@ -72,7 +72,7 @@ static bool is_stale(uint64_t until_us, uint64_t now_us)
 
 /* --- clients ------------------------------------------------------------------------------- */
 
-static uint64_t address_hash(const struct noted_client *c)
+static uint64_t address_hash(const struct notable_client *c)
 {
 	const struct sockaddr_in *v4 = (const void *)&c->address.ss;
 	const struct sockaddr_in6 *v6 = (const void *)&c->address.ss;
@@ -81,21 +81,21 @@ static uint64_t address_hash(const struct noted_client *c)
 	return XXH3_64bits(&v6->sin6_addr, sizeof(v6->sin6_addr));
 }
 
-static uint64_t client_hash(const struct noted_client *c)
+static uint64_t client_hash(const struct notable_client *c)
 {
 	if (c->name[0] != '\0')
 		return XXH3_64bits_withSeed(c->name, strlen(c->name), address_hash(c));
 	return address_hash(c) ^ (uint64_t)(c->pid > 0 ? c->pid : net_addr_port(&c->address)) << 32;
 }
 
-static void count_client(struct client_tally *t, uint64_t hash, const struct noted_client *client,
+static void count_client(struct client_tally *t, uint64_t hash, const struct notable_client *client,
 			 uint64_t weight, uint64_t now_us)
 {
 	const struct tally_place place = tally_add(&t->tally, hash, weight, now_us);
 	if (place.is_new) t->clients[place.index] = *client;
 }
 
-void heavy_add_client(struct heavy *h, const struct noted_client *client, uint64_t weight,
+void heavy_add_client(struct heavy *h, const struct notable_client *client, uint64_t weight,
 		      uint64_t now_us)
 {
 	pthread_mutex_lock(&h->lock);
@@ -112,7 +112,7 @@ static uint32_t list_clients(struct client_tallies *t, uint64_t now_us, struct b
 	const uint32_t singles = tally_top(&t->single.tally, now_us, shares, all_per_s_out);
 	uint32_t count = 0;
 	for (; count < singles; count++) {
-		const struct noted_client *c = &t->single.clients[shares[count].index];
+		const struct notable_client *c = &t->single.clients[shares[count].index];
 		const enum client_kind kind = c->name[0] ? CLIENT_SAME_NAME : CLIENT_ONE_CONNECTION;
 		out[count] =
 		    (struct busy_client){ *c, kind, shares[count].samples, shares[count].per_s };

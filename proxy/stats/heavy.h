@@ -13,7 +13,7 @@
 
 enum { HEAVY_LARGE = 16, HEAVY_SLOWEST = 16, HEAVY_CLIENTS = 2 * TALLY_PLACES };
 
-struct noted_client {
+struct notable_client {
 	struct net_addr address;
 	int pid;		       /* the client's process id on a Unix socket; else 0 */
 	char name[NOTABLE_NAME_BYTES]; /* the name that the client has set for itself, or "" */
@@ -28,7 +28,7 @@ struct large_value {
 	uint32_t key_count;
 	struct noted_key key;		 /* the request's first key */
 	char server[NOTABLE_NAME_BYTES]; /* the server's name, or "" if it is not known */
-	struct noted_client client;
+	struct notable_client client;
 };
 
 /* Which connections count as one client. */
@@ -41,7 +41,7 @@ enum client_kind {
 };
 
 struct busy_client {
-	struct noted_client client;
+	struct notable_client client;
 	enum client_kind kind;
 	uint32_t samples;
 	double per_s;
@@ -56,7 +56,7 @@ void heavy_free(struct heavy **h);
 /* Each `now_us` is monotonic. The functions that fill `out` return the number of entries. */
 
 /* Count one sample, which stands for `weight` requests of the client. */
-void heavy_add_client(struct heavy *h, const struct noted_client *client, uint64_t weight,
+void heavy_add_client(struct heavy *h, const struct notable_client *client, uint64_t weight,
 		      uint64_t now_us);
 /* Lists the clients that have sent at least 1 % of the requests. *all_per_s_out is the rate of all
  * requests. */

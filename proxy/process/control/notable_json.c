@@ -7,7 +7,7 @@
 #include "common/base/memory.h"
 #include "common/model/usage/hot_key_help.h"
 
-json_t *noted_key_json(const struct noted_key *key)
+json_t *notable_key_json(const struct noted_key *key)
 {
 	struct scratch raw = { 0 }, text = { 0 };
 	noted_key_put(key, &raw);
@@ -18,7 +18,7 @@ json_t *noted_key_json(const struct noted_key *key)
 	return out;
 }
 
-json_t *noted_name_json(const char *name)
+json_t *notable_name_json(const char *name)
 {
 	char text[NOTABLE_NAME_BYTES];
 	strlcpy(text, name, sizeof(text));
@@ -26,7 +26,7 @@ json_t *noted_name_json(const char *name)
 	return json_string(text);
 }
 
-json_t *noted_client_json(const struct noted_client *c, enum client_kind kind)
+json_t *notable_client_json(const struct notable_client *c, enum client_kind kind)
 {
 	char address[NET_NAME_MAX], name[sizeof(c->name)];
 	net_addr_name(&c->address, address);
@@ -56,7 +56,7 @@ static int pool_slow_cmp(const void *a, const void *b)
 
 json_t *slow_request_json(const char *pool, const struct slow_request *r)
 {
-	struct noted_client who = { .address = r->client, .pid = r->client_pid };
+	struct notable_client who = { .address = r->client, .pid = r->client_pid };
 	char client[NET_NAME_MAX], script[sizeof(r->script)];
 	net_addr_name(&r->client, client);
 	memcpy(who.name, r->client_name, sizeof(who.name));
@@ -64,11 +64,11 @@ json_t *slow_request_json(const char *pool, const struct slow_request *r)
 	text_make_printable(script);
 	return json_pack("{s:I, s:s, s:s, s:o, s:i, s:o, s:I, s:I, s:s, s:s?, s:o, s:s*}", "at_ms",
 			 (json_int_t)r->at_ms, "pool", pool, "command", r->info->name, "key",
-			 noted_key_json(&r->key), "keys", (int)r->key_count, "server",
-			 noted_name_json(r->server), "took_us", (json_int_t)r->took_us, "server_us",
-			 (json_int_t)r->server_us, "client", client, "error",
+			 notable_key_json(&r->key), "keys", (int)r->key_count, "server",
+			 notable_name_json(r->server), "took_us", (json_int_t)r->took_us,
+			 "server_us", (json_int_t)r->server_us, "client", client, "error",
 			 r->err ? err_text(r->err) : NULL, "client_text",
-			 noted_client_json(&who, CLIENT_ONE_CONNECTION), "script",
+			 notable_client_json(&who, CLIENT_ONE_CONNECTION), "script",
 			 *script ? script : NULL);
 }
 
@@ -98,8 +98,8 @@ static json_t *hot_key_json(const struct pool_spec *pool, enum diagnosis_source 
 	const bool is_cut = hot->key.bytes > sizeof(hot->key.text);
 	const struct slice key = { hot->key.text, is_cut ? sizeof(hot->key.text) : hot->key.bytes };
 	json_t *out = json_pack("{s:s, s:o, s:f, s:o, s:f, s:i}", "pool", pool->name, "key",
-				noted_key_json(&hot->key), "percent", hot->percent, "server",
-				noted_name_json(hot->server), "per_s", hot->per_s, "samples",
+				notable_key_json(&hot->key), "percent", hot->percent, "server",
+				notable_name_json(hot->server), "per_s", hot->per_s, "samples",
 				(int)hot->samples);
 	if (hot->is_mostly_read)
 		hot_key_help_add_facts(&(struct hot_read){ pool, source, key, is_cut }, out);

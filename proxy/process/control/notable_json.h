@@ -22,12 +22,12 @@ json_t *hot_json(const struct proxy *proxy);
 /* One entry of slow_json(). */
 json_t *slow_request_json(const char *pool, const struct slow_request *r);
 /* Returns the key in printable form, because keys may contain any bytes. */
-json_t *noted_key_json(const struct noted_key *key);
+json_t *notable_key_json(const struct noted_key *key);
 /* Returns a server's name as a JSON string. `name` may have been truncated inside a UTF-8
  * character. */
-json_t *noted_name_json(const char *name);
+json_t *notable_name_json(const char *name);
 /* Returns a text such as "10.0.0.7:51234", "10.0.0.7:51234 (NAME)" or "pid 4711". If `kind` says
  * that the client is a group of connections from one address, the text has no port. */
-json_t *noted_client_json(const struct noted_client *c, enum client_kind kind);
+json_t *notable_client_json(const struct notable_client *c, enum client_kind kind);
 
 #endif

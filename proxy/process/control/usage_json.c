@@ -23,7 +23,7 @@ static double add_clients(const struct stats_pool *pool, uint64_t now_us, json_t
 	for (uint32_t i = 0; i < count; i++)
 		append(report, "clients",
 		       json_pack("{s:s, s:o, s:f, s:i}", "pool", pool->name, "client",
-				 noted_client_json(&list[i].client, list[i].kind), "per_s",
+				 notable_client_json(&list[i].client, list[i].kind), "per_s",
 				 list[i].per_s, "samples", (int)list[i].samples));
 	free(list);
 	return all_per_s;
@@ -38,9 +38,9 @@ static void add_large(const struct stats_pool *pool, uint64_t now_us, json_t *re
 		       json_pack("{s:s, s:I, s:I, s:b, s:s, s:o, s:i, s:o, s:o}", "pool",
 				 pool->name, "at_ms", (json_int_t)v->at_ms, "bytes",
 				 (json_int_t)v->bytes, "is_reply", v->is_reply, "command",
-				 v->info->name, "key", noted_key_json(&v->key), "keys",
-				 (int)v->key_count, "server", noted_name_json(v->server), "client",
-				 noted_client_json(&v->client, CLIENT_ONE_CONNECTION)));
+				 v->info->name, "key", notable_key_json(&v->key), "keys",
+				 (int)v->key_count, "server", notable_name_json(v->server),
+				 "client", notable_client_json(&v->client, CLIENT_ONE_CONNECTION)));
 }
 
 static void add_slowest(const struct stats_pool *pool, uint64_t now_us, json_t *report)
