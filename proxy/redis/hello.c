@@ -100,6 +100,16 @@ static void on_answer(struct core *core)
 	worker_look_at_paused(worker_of(core));
 }
 
+static void on_timer(int, short, void *core)
+{
+	on_answer(core);
+}
+
+void hello_init(struct worker *w)
+{
+	io_timer_init(&w->hello_timer, &w->core.loop, on_timer, &w->core);
+}
+
 bool client_hello_must_wait(struct client_conn *c, const struct command *cmd)
 {
 	const enum resp3_verdict verdict = survey(c, cmd);
@@ -108,6 +118,8 @@ bool client_hello_must_wait(struct client_conn *c, const struct command *cmd)
 	if (entry) entry->type->each(entry, ask_version, &s);
 	if (verdict != RESP3_ASKED && !s.is_awaited) return false;
 	c->worker->core.servers.on_resp3 = on_answer;
+	if (!io_timer_armed(&c->worker->hello_timer))
+		io_timer_set(&c->worker->hello_timer, RESP3_AWAITED_US);
 	return true;
 }
 

@@ -4,7 +4,7 @@
  * The proxy does not translate replies between RESP2 and RESP3. Many clients begin with HELLO 3,
  * and fall back to RESP2 if it is refused. So the proxy sends its own HELLO 3 to each server that
  * the client can reach (server/base/dest_facts.h). The client's HELLO 3 waits until each of these
- * servers has answered, or has turned out to be unreachable. The answers also give the servers'
+ * servers has answered, has turned out to be unreachable, or has been silent for RESP3_AWAITED_US. The answers also give the servers'
  * versions. The proxy's reply to any HELLO includes a Redis version, so a client's HELLO for RESP2
  * waits for these answers too.
  *
@@ -21,6 +21,9 @@
 
 struct client_conn;
 struct command;
+struct worker;
+
+void hello_init(struct worker *w);
 
 /* Call it before a HELLO starts. Returns true if the proxy is still waiting for a server's answer.
  * The caller then pauses the client, which resumes when a server has answered. */

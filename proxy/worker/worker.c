@@ -19,6 +19,7 @@
 #include "proxy/redis/clients/client_commands.h"
 #include "proxy/redis/clients/pause.h"
 #include "proxy/redis/clients/monitor.h"
+#include "proxy/redis/hello.h"
 #include "proxy/redis/slots_wait.h"
 #include "proxy/redis/tracking/redirect.h"
 #include "proxy/redis/tracking/tracking.h"
@@ -422,6 +423,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	io_timer_set(&w->second, SECOND_US);
 	shortage_init(w);
 	own_lanes_init(w);
+	hello_init(w);
 	return w;
 }
 
@@ -432,6 +434,7 @@ void worker_free(struct worker **w)
 	store_pipes_close(*w);
 	mailbox_fini(&(*w)->mail);
 	io_timer_stop(&(*w)->second);
+	io_timer_stop(&(*w)->hello_timer);
 	io_timer_stop(&(*w)->output.cork_timer);
 	shortage_fini(*w);
 	pauses_free(*w);

@@ -119,8 +119,14 @@ void dest_on_version(struct dest *d, struct slice reply)
 
 enum resp3_verdict dest_resp3_known(const struct dest *d)
 {
-	if (d->resp3.asked_us) return RESP3_ASKED;
+	if (d->resp3.asked_us && core_now(d->core) - d->resp3.asked_us < RESP3_AWAITED_US)
+		return RESP3_ASKED;
 	return d->resp3.is_lacking ? RESP3_LACKING : RESP3_ABLE;
+}
+
+bool dest_resp3_is_in_flight(const struct dest *d)
+{
+	return d->resp3.asked_us != 0;
 }
 
 bool dest_resp3_is_due(const struct dest *d)

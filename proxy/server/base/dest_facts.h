@@ -56,7 +56,13 @@ enum resp3_verdict {
 	RESP3_LACKING,
 };
 
+/* An answer is awaited for this long. After that the server counts as one that cannot be asked, so
+ * that a stalled server does not keep new clients from the other servers. */
+enum { RESP3_AWAITED_US = 500000 };
+
 enum resp3_verdict dest_resp3_known(const struct dest *d);
+/* True while a question has no answer, even if the answer is no longer awaited. */
+bool dest_resp3_is_in_flight(const struct dest *d);
 /* True if the server must be asked whether it speaks RESP3: there is no recent answer, and no HELLO
  * in flight. */
 bool dest_resp3_is_due(const struct dest *d);

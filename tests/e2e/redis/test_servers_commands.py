@@ -153,6 +153,19 @@ def test_hello_does_not_wait_for_a_silent_server_that_is_marked_down(world):
     silent.resume()
 
 
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_hello_does_not_wait_for_a_stalled_server_that_was_never_asked(world, protocol):
+    [stalled] = world.redis(1)
+    stalled.pause()
+    proxy, c = connect(world, [stalled, claiming(world, b"8.10.1")], timeout_ms=600000)
+    hello_version(c, protocol)
+    wait_for(lambda: hello_version(c, protocol) == b"8.10.1", 30, "the other server's version")
+    assert proxy.metric("twinring_server_tko_workers") == 0
+    stalled.resume()
+    wait_for(lambda: hello_version(c, protocol) == info_version(c) != b"8.10.1", 30,
+             "the late answer")
+
+
 def test_hello_keeps_its_version_while_all_servers_are_down(world):
     server = claiming(world, b"8.10.1")
     proxy, c = connect(world, [server])
