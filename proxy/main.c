@@ -23,6 +23,7 @@
 #include "proxy/process/reload.h"
 #include "proxy/process/takeover.h"
 #include "proxy/process/where.h"
+#include "proxy/sentinel/service.h"
 
 static void print_issues(const struct config_issues *issues)
 {
@@ -68,7 +69,8 @@ static int test_config(const struct options *o)
 {
 	struct config *c = load(o, NULL);
 	struct err_at at;
-	if (c && topology_read_passwords(c->topology, NULL, &at) != ERR_NONE) {
+	if (c && (topology_read_passwords(c->topology, NULL, &at) != ERR_NONE ||
+		  sentinel_check_config(c, c->topology, &at) != ERR_NONE)) {
 		fprintf(stderr, "%s: error: %s\n", at.where, at.why);
 		config_free(&c);
 	}

@@ -38,6 +38,11 @@ static void on_epoch(void *ctx, const struct server_answer *a)
 {
 	struct sentinel_probe *probe = ctx;
 	if (a->why != NULL) return;
+	if (resp_member(a->bytes, SLICE(SENTINEL_POOL_FIELD)).n > 0) {
+		probe->has_epoch = false;
+		snprintf(probe->why, sizeof(probe->why), "it is a proxy's Sentinel listener");
+		return;
+	}
 	probe->has_epoch = sentinel_parse_epoch(a->bytes, &probe->coming_epoch);
 	const struct slice text =
 	    resp_is_error(a->bytes) ? slice_trim_newline(a->bytes) : SLICE("no valid answer");

@@ -9,6 +9,9 @@
 
 #include "common/client/replica_probe.h"
 
+/* Only a proxy's Sentinel listener has this field in its reply to SENTINEL MASTER. */
+#define SENTINEL_POOL_FIELD "twinring-pool"
+
 struct sentinel_probe {
 	struct endpoint master; /* the address in the Sentinel's last answer */
 	uint64_t epoch;		/* the config-epoch of that address */

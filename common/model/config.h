@@ -16,6 +16,7 @@
 #include "common/model/document/issues.h"
 #include "common/model/document/log_level.h"
 #include "common/model/pool/topology.h"
+#include "common/model/sentinel_spec.h"
 
 enum config_syntax { CONFIG_NATIVE, CONFIG_NUTCRACKER, CONFIG_MCROUTER, CONFIG_DYNOMITE };
 
@@ -35,6 +36,8 @@ struct listener_spec {
 	struct tls_spec tls;
 	struct networks allow; /* of clients; empty: all */
 	uint32_t break_ms;     /* its clients are nodes whose writes wait so long; else 0 */
+	struct sentinel_spec *sentinel; /* or NULL; with it, `pool` and `route` are NULL */
+	bool is_read_only;
 	bool tcpkeepalive;
 	bool reuseport;
 };

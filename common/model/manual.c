@@ -9,12 +9,27 @@
 void spec_document(FILE *out)
 {
 	static const struct settings *const sections[] = {
-		&config_settings,	&proxy_settings,	 &listener_settings,
-		&listener_tls_settings, &pool_settings,		 &server_settings,
-		&server_auth_settings,	&pool_auth_settings,	 &pool_tls_settings,
-		&local_cache_settings,	&dns_source_settings,	 &sentinel_auth_settings,
-		&topology_settings,	&spec_settings,		 &spec_moving_settings,
-		&spec_health_settings,	&spec_ejection_settings,
+		&config_settings,
+		&proxy_settings,
+		&listener_settings,
+		&listener_tls_settings,
+		&listener_sentinel_settings,
+		&master_settings,
+		&listener_auth_settings,
+		&ping_tls_settings,
+		&pool_settings,
+		&server_settings,
+		&server_auth_settings,
+		&pool_auth_settings,
+		&pool_tls_settings,
+		&local_cache_settings,
+		&dns_source_settings,
+		&sentinel_auth_settings,
+		&topology_settings,
+		&spec_settings,
+		&spec_moving_settings,
+		&spec_health_settings,
+		&spec_ejection_settings,
 	};
 	fputs("# Options\n\n"
 	      "Every option goes into one YAML or JSON file. Numbers are unquoted integers. Sizes "

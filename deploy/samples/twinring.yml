@@ -55,8 +55,21 @@ listeners:
     # reuseport: false
   - listen: /run/twinring/sessions.sock 0660
     pool: sessions
+    # read_only: false                # Redis: refuse writes, and pose as a replica
   - listen: 127.0.0.1:22199
     route: also_alpha
+  # - listen: :26379
+  #   sentinel:                       # answer as Redis Sentinel, and send clients to a proxy
+  #     masters:
+  #       - name: mymaster
+  #         pool: sessions
+  #         announce: ["10.0.0.5:6380", "10.0.0.6:6380"]   # the first that answers PING
+  #         replicas: ["10.0.0.5:6381", "10.0.0.6:6381"]   # listeners with read_only
+  #     peers: ["10.0.0.5:26379", "10.0.0.6:26379"]
+  #     auth: {password_file: /etc/twinring/sentinel.password}   # or {password_env: NAME}
+  #     ping_tls: {ca: system}
+  #     down_after_ms: 2000
+  #     return_after_ms: 60000
     protocol: memcached               # needed only where a route leads to no pool
 
 pools:

@@ -9,6 +9,7 @@
 #include "common/base/memory.h"
 #include "common/net/net.h"
 #include "common/net/tls.h"
+#include "proxy/sentinel/service.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/handover.h"
 
@@ -39,6 +40,9 @@ static uint32_t listeners_clients(const struct listeners *l)
 	uint32_t sum = 0;
 	for (uint32_t i = 0; i < l->worker_count; i++)
 		sum += __atomic_load_n(&l->workers[i]->client_count, __ATOMIC_RELAXED);
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->by_number[i] && l->by_number[i]->sentinel)
+			sum += __atomic_load_n(&l->shared->listener_clients[i], __ATOMIC_RELAXED);
 	return sum;
 }
 
@@ -95,8 +99,13 @@ static void listener_refuse(const struct listener *l, int fd, uint32_t limit, co
 
 static void listener_post(const struct listener *l, const struct mail *client)
 {
-	struct worker *w = listeners_choose(l->set);
 	__atomic_add_fetch(&l->set->shared->listener_clients[l->number], 1, __ATOMIC_RELAXED);
+	if (l->sentinel) {
+		if (client->kind == WORKER_MOVED) sentinel_service_adopt(l->sentinel, client->p);
+		else sentinel_service_accept(l->sentinel, client->fd);
+		return;
+	}
+	struct worker *w = listeners_choose(l->set);
 	__atomic_add_fetch(&w->client_count, 1, __ATOMIC_RELAXED);
 	mailbox_post(&w->mail, client);
 }
@@ -214,6 +223,31 @@ static void listener_follow(struct listener *l, const struct listener_spec *spec
 	tls_context_unref(&had);
 }
 
+static const json_t *listener_recall(const struct listener *l)
+{
+	for (size_t i = 0; i < json_array_size(l->set->memory); i++) {
+		const json_t *item = json_array_get(l->set->memory, i);
+		const char *address = json_string_value(json_object_get(item, "sentinel_at"));
+		if (address && strcmp(address, l->address->text) == 0) return item;
+	}
+	return NULL;
+}
+
+static void listener_follow_sentinel(struct listener *l)
+{
+	const struct listeners *set = l->set;
+	if (!l->spec.sentinel) {
+		sentinel_service_free(&l->sentinel);
+	} else if (l->sentinel) {
+		sentinel_service_configure(l->sentinel, l->spec.sentinel);
+	} else {
+		const struct sentinel_env env = { set->loop, set->topology,
+						  &set->shared->listener_clients[l->number],
+						  net_local_port(l->fd) };
+		l->sentinel = sentinel_service_new(&env, l->spec.sentinel, listener_recall(l));
+	}
+}
+
 static struct listener *listeners_find(const struct listeners *l, const struct listen_spec *address)
 {
 	for (uint32_t i = 0; i < l->count; i++)
@@ -225,6 +259,7 @@ static struct listener *listeners_find(const struct listeners *l, const struct l
 /* `remove`: also the file of a Unix socket. */
 static void listener_close(struct listener *l, bool remove)
 {
+	sentinel_service_free(&l->sentinel);
 	if (l->fd < 0) return;
 	io_watch_stop(&l->watch);
 	if (remove) net_unlisten(l->fd, l->address);
@@ -300,6 +335,7 @@ static void listeners_follow(struct listeners *l, const struct listener_spec *sp
 	for (uint32_t i = 0; i < spec->listen.count; i++) {
 		struct listener *at = listeners_find(l, &spec->listen.items[i]);
 		listener_follow(at, spec, i);
+		listener_follow_sentinel(at);
 		net_keepalive(at->fd, spec->tcpkeepalive ? KEEPALIVE_IDLE_S : 0);
 		any_new |= added[at->number];
 	}
@@ -374,6 +410,27 @@ json_t *listeners_to_json(const struct listeners *l)
 	return out;
 }
 
+void listeners_check_pools(struct listeners *l)
+{
+	for (uint32_t i = 0; i < l->count; i++) {
+		const struct listener *at = l->by_number[i];
+		if (at && at->sentinel) sentinel_service_check_pools(at->sentinel, &at->spec);
+	}
+}
+
+json_t *listeners_memory(const struct listeners *l)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < l->count; i++) {
+		const struct listener *at = l->by_number[i];
+		if (!at || !at->sentinel) continue;
+		json_t *item = sentinel_service_memory(at->sentinel);
+		json_object_set_new(item, "sentinel_at", json_string(at->address->text));
+		json_array_append_new(list, item);
+	}
+	return list;
+}
+
 void listener_start(struct listener *l)
 {
 	l->started = true;
@@ -405,6 +462,8 @@ void listeners_take(struct listeners *l, const char *address, struct moved_clien
 	for (uint32_t i = 0; i < l->count; i++) {
 		const struct listener *at = l->by_number[i];
 		if (!at || strcmp(at->address->text, address) != 0) continue;
+		/* A login at a Sentinel listener does not count for a pool, nor the reverse. */
+		if (m->is_of_sentinel != (at->sentinel != NULL)) break;
 		m->listener = at->number;
 		if (at->spec.tcpkeepalive) net_keepalive(m->fd, KEEPALIVE_IDLE_S);
 		listener_post(at, &(struct mail){ .kind = WORKER_MOVED, .number = i, .p = m });

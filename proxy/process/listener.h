@@ -16,6 +16,7 @@
 #include "proxy/worker/worker.h"
 
 struct moved_client;
+struct sentinel_service;
 
 struct listener {
 	struct listener_spec spec;	   /* a copy, with all addresses            */
@@ -23,7 +24,8 @@ struct listener {
 	uint16_t number;		   /* its place in every snapshot's entries */
 	bool started;			   /* it accepts clients */
 	int fd;
-	struct tls_context *tls; /* of its clients; NULL: none */
+	struct tls_context *tls;	   /* of its clients; NULL: none */
+	struct sentinel_service *sentinel; /* it serves the clients; NULL: workers do */
 	struct io_watch watch;
 	struct listeners *set;
 };
@@ -43,6 +45,9 @@ struct listeners {
 	/* A limit keeps a client out, who is refused or stays in the backlog; or NULL. */
 	void (*on_full)(void *ctx, uint16_t number, enum fault limit);
 	void *ctx;
+	/* For listeners with `sentinel`. */
+	struct topology *const *topology; /* where the proxy keeps its current pools */
+	const json_t *memory; /* a list with the old process's listeners_memory(); or NULL */
 };
 
 void listeners_init(struct listeners *l, struct io_loop *loop, struct worker_shared *shared,
@@ -63,6 +68,12 @@ bool listener_is_first(const struct listener *l);
 
 /* A new object: each address as configured, and the real one, which differs for port 0. */
 json_t *listeners_to_json(const struct listeners *l);
+
+/* Tell the listeners with `sentinel` that the pools have changed. */
+void listeners_check_pools(struct listeners *l);
+/* A new list of what the listeners with `sentinel` have chosen, for the next process. Each item has
+ * the key "sentinel_at". */
+json_t *listeners_memory(const struct listeners *l);
 
 /* Begin to accept, once the workers have a snapshot. */
 void listeners_start(struct listeners *l);

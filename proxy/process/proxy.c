@@ -35,6 +35,7 @@
 #include "proxy/process/stop_mark.h"
 #include "proxy/process/takeover.h"
 #include "proxy/redis/blocking/element_file.h"
+#include "proxy/sentinel/service.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/identities.h"
@@ -86,8 +87,10 @@ static bool proxy_leads(const struct proxy *p, uint32_t listener)
 
 static bool proxy_leads_everywhere(const struct proxy *p)
 {
-	for (uint32_t i = 0; i < p->listeners.count; i++)
-		if (p->listeners.by_number[i] && !proxy_leads(p, i)) return false;
+	for (uint32_t i = 0; i < p->listeners.count; i++) {
+		const struct listener *l = p->listeners.by_number[i];
+		if (l && !l->sentinel && !proxy_leads(p, i)) return false;
+	}
 	return true;
 }
 
@@ -100,10 +103,13 @@ static void proxy_note_no_pool(struct proxy *p)
 	const struct snapshot *s = p->snapshot;
 	for (uint32_t i = 0; i < s->entry_count && n < sizeof(text); i++) {
 		const struct listener *l = p->listeners.by_number[i];
-		if (!s->no_pool[i] || !l || !listener_is_first(l)) continue;
+		if (!l || !listener_is_first(l)) continue;
+		const char *why =
+		    l->sentinel ? sentinel_service_problem(l->sentinel) : s->no_pool[i];
+		if (!why) continue;
 		char *addresses = listen_list_text(&l->spec.listen);
 		n += (size_t)snprintf(text + n, sizeof(text) - n, "%slistener %s: %s",
-				      n ? "; " : "", addresses, s->no_pool[i]);
+				      n ? "; " : "", addresses, why);
 		free(addresses);
 	}
 	text_make_valid(text);
@@ -543,7 +549,12 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	p->listeners.ctx = p;
 	e = topology_read_passwords(p->topology, NULL, where_out);
 	if (e != ERR_NONE) return e;
-	e = listeners_open(&p->listeners, config, where_out);
+	/* A conflict with an agent's pools must not keep the other listeners from starting. */
+	e = sentinel_check_config(config, p->pushed ? NULL : p->topology, where_out);
+	p->listeners.topology = &p->topology;
+	p->listeners.memory = primaries;
+	if (e == ERR_NONE) e = listeners_open(&p->listeners, config, where_out);
+	p->listeners.memory = NULL;
 	if (e == ERR_NONE) e = hooks->start(p, where_out);
 	if (e != ERR_NONE) return e;
 	/* Only now, with the lock of the control socket: see left_mark.h. */
@@ -636,6 +647,7 @@ void proxy_fini(struct proxy *p)
 	config_files_free(&p->files);
 	stats_files_free(&p->stats_files);
 	if (p->worker_count) listeners_fini(&p->listeners);
+	tls_thread_end();
 	stop_mark_set(p);
 	if (p->control) p->hooks->stop(p);
 	p->hooks->close_ports(p);

@@ -73,6 +73,9 @@ static uint32_t proxy_own_fds(const struct proxy *p)
 		n += (uint64_t)pool->server_count * pool->server_connections * p->worker_count;
 		n += proxy_copy_fds(p->snapshot->pools[i], p->worker_count);
 	}
+	for (uint32_t i = 0; i < p->listeners.count; i++)
+		if (p->listeners.specs[i] && p->listeners.specs[i]->sentinel)
+			n += sentinel_spec_address_count(p->listeners.specs[i]->sentinel);
 	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
 
@@ -174,6 +177,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	replica_report_to_stats(p, s->serial);
 	cluster_status_to_stats(p);
 	listeners_reserve(&p->listeners, proxy_own_fds(p));
+	listeners_check_pools(&p->listeners);
 	return ERR_NONE;
 }
 

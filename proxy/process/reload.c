@@ -17,6 +17,7 @@
 #include "proxy/process/options.h"
 #include "proxy/process/options_dynomite.h"
 #include "proxy/process/publish.h"
+#include "proxy/sentinel/service.h"
 
 /* An environment variable, because the files of other proxies have no place for this setting. */
 static bool override_shutdown_delay(struct proxy_spec *spec, struct err_at *where_out)
@@ -156,6 +157,7 @@ static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err
 	tls_renew(TLS_AT_ONCE);
 	/* Who reloads wants to hear of a broken password file, so no old password stands in. */
 	enum err e = topology_read_passwords(t, NULL, where_out);
+	if (e == ERR_NONE) e = sentinel_check_config(c, t, where_out);
 	if (e == ERR_NONE) e = listeners_open(&p->listeners, c, where_out);
 	if (e != ERR_NONE) {
 		topology_free(&t);

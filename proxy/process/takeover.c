@@ -9,7 +9,8 @@
  * The two talk over a channel: io_channel_send(). A message is a JSON object, a NUL, and the bytes
  * of a client's next request, as far as they have come:
  *	old: {"socket": ADDRESS} with a descriptor, for each; {"primary_of": ...} for each
- *	     server with replicas; {"begin": true}
+ *	     server with replicas; {"sentinel_at": ADDRESS, ...} for each Sentinel listener;
+ *	     {"begin": true}
  *	new: {"ready": PID}
  *	old: {"client": ADDRESS, ...} with a descriptor, for each; or {"stop": true}
  *	old, first and last: {"notes": true} with a file of spool/pending_record.h, if it has notes
@@ -41,6 +42,7 @@
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
+#include "proxy/sentinel/service.h"
 #include "proxy/shared/scripts.h"
 #include "proxy/shared/write_stamps.h"
 #include "proxy/snapshot/clusters.h"
@@ -218,10 +220,12 @@ static void takeover_send_sockets(const struct proxy *p, int channel)
 	}
 }
 
-/* The new process must not go back to a lower term either. */
+/* The new process must not go back to a lower term either, nor announce other addresses. */
 static void takeover_send_primaries(const struct proxy *p, int channel)
 {
-	json_t *all = searches_memory(p->searches);
+	json_t *all = searches_memory(p->searches), *announced = listeners_memory(&p->listeners);
+	json_array_extend(all, announced);
+	json_decref(announced);
 	for (size_t i = 0; i < json_array_size(all); i++)
 		takeover_send(channel, json_incref(json_array_get(all, i)), (struct slice){ 0 },
 			      -1);
@@ -255,6 +259,18 @@ static void takeover_send_scripts(const struct proxy *p)
 	close(fd);
 }
 
+static void takeover_send_sentinel_clients(struct proxy *p)
+{
+	for (uint32_t i = 0; i < p->listeners.count; i++) {
+		const struct listener *l = p->listeners.by_number[i];
+		struct moved_client *m;
+		while (l && l->sentinel && (m = sentinel_service_take_client(l->sentinel))) {
+			m->listener = l->number;
+			takeover_client(p, m);
+		}
+	}
+}
+
 /* The new process is ready: it accepts from now on, and gets our clients. */
 static void takeover_leave(struct proxy *p, int pid)
 {
@@ -265,6 +281,7 @@ static void takeover_leave(struct proxy *p, int pid)
 	p->takeover->leaving = p->stopping = true;
 	takeover_send_pending_deletes(p, p->takeover->fd);
 	takeover_send_scripts(p);
+	takeover_send_sentinel_clients(p);
 	listeners_leave(&p->listeners);
 	p->hooks->close_ports(p);
 	for (uint32_t i = 0; i < p->worker_count; i++)
@@ -384,6 +401,7 @@ void takeover_client(struct proxy *p, struct moved_client *m)
 		      m->session.unlimited, "in_transaction", m->session.in_transaction, "silent",
 		      m->session.silent, "muted", m->session.muted, "name", names->name, "lib_name",
 		      names->lib_name, "lib_ver", names->lib_ver, "user", m->user);
+	if (head && m->is_of_sentinel) json_object_set_new(head, "sentinel", json_true());
 	if (head && m->move_token)
 		json_object_set_new(head, "move_token", json_integer((json_int_t)m->move_token));
 	if (head && m->session.side_route)
@@ -405,6 +423,7 @@ static struct moved_client *takeover_unpack(const json_t *head, struct slice byt
 	const char *lib_ver = json_string_value(json_object_get(head, "lib_ver"));
 	m->fd = fd;
 	m->n = (uint32_t)bytes.n;
+	m->is_of_sentinel = json_is_true(json_object_get(head, "sentinel"));
 	m->move_token = (uint64_t)json_integer_value(json_object_get(head, "move_token"));
 	memcpy(m->bytes, bytes.p, bytes.n);
 	m->session.database = (uint32_t)json_integer_value(json_object_get(head, "database"));
@@ -498,7 +517,8 @@ bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out
 		json_t *head = takeover_receive(channel, true, room, &bytes, &fd, &gone);
 		const char *address = json_string_value(json_object_get(head, "socket"));
 		if (address && fd >= 0) net_inherit(fd, address);
-		if (json_object_get(head, "primary_of")) json_array_append(primaries, head);
+		if (json_object_get(head, "primary_of") || json_object_get(head, "sentinel_at"))
+			json_array_append(primaries, head);
 		begun = json_is_true(json_object_get(head, "begin"));
 		json_decref(head);
 		if (head) continue;

@@ -26,7 +26,8 @@ void takeover_client(struct proxy *p, struct moved_client *m);
 /* Call it in the new process, before proxy_init(). If this process was not started for a takeover,
  * the function only sets *channel_out to -1. In a takeover, the function sets *channel_out to the
  * socket that leads to the old process, and receives the old process's sockets. It also appends to
- * `primaries` what the old process knew about the primaries of Redis servers (searches_memory()).
+ * `primaries` what the old process knew about the primaries of Redis servers (searches_memory()),
+ * and what its Sentinel listeners announce (listeners_memory()).
  * On failure it returns false, and *where_out says why. */
 bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out);
 /* Call it in the new process, while the old one still serves. Waits until the agent has confirmed

@@ -131,10 +131,46 @@ static void section_stats(struct info *i)
 			       (ull)command_stats_error_total(i->env->stats));
 }
 
+/* A read-only listener poses as the replica of another listener on this host. */
+static struct slice master_host(const struct local_env *env)
+{
+	const char *colon = env->port != 0 ? strrchr(env->here, ':') : NULL;
+	if (!colon) return SLICE("127.0.0.1");
+	const size_t bracket = env->here[0] == '[';
+	return (struct slice){ env->here + bracket, (size_t)(colon - env->here) - 2 * bracket };
+}
+
 static void section_replication(struct info *i)
 {
-	scratch_printf(&i->text, "role:%s\r\nconnected_slaves:0\r\n",
-		       i->env->pool_fails ? "none" : "master");
+	const struct local_env *env = i->env;
+	const struct slice host = master_host(env);
+	if (env->pool_fails) scratch_puts(&i->text, SLICE("role:none\r\n"));
+	else if (!env->session->is_read_only) scratch_puts(&i->text, SLICE("role:master\r\n"));
+	else
+		scratch_printf(&i->text,
+			       "role:slave\r\nmaster_host:%.*s\r\nmaster_port:%u\r\n"
+			       "master_link_status:up\r\nmaster_sync_in_progress:0\r\n"
+			       "slave_read_only:1\r\n",
+			       (int)host.n, host.p, env->master_port);
+	scratch_puts(&i->text, SLICE("connected_slaves:0\r\n"));
+}
+
+/* Like INFO, it names no instance. A pool has no replication offset, so that is 0. */
+void answer_role(struct local_reply *a)
+{
+	if (!a->env->session->is_read_only) {
+		put_array(a, 3);
+		put_bulk(a, "master");
+		put_int(a, 0);
+		put_array(a, 0);
+		return;
+	}
+	put_array(a, 5);
+	put_bulk(a, "slave");
+	resp_put_bulk(a->out, master_host(a->env));
+	put_int(a, a->env->master_port);
+	put_bulk(a, "connected");
+	put_int(a, 0);
 }
 
 static void put_seconds(struct info *i, const char *name, uint64_t us)
@@ -193,7 +229,7 @@ static const struct section {
 	{ "keyspace", "Keyspace", NULL, true },
 };
 
-static bool is_wanted(const struct command *cmd, const char *name)
+bool info_wants_section(const struct command *cmd, const char *name)
 {
 	const bool is_default = strcmp(name, "commandstats") != 0;
 	if (cmd->argc == 1) return is_default;
@@ -211,7 +247,7 @@ void answer_info(struct local_reply *a)
 	struct info info = { .env = a->env };
 	if (a->env->figures) a->env->figures(a->env->ctx, &info.f);
 	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
-		if (!is_wanted(a->cmd, sections[i].name)) continue;
+		if (!info_wants_section(a->cmd, sections[i].name)) continue;
 		a->ask_servers |= sections[i].servers_know;
 		if (!sections[i].write) continue;
 		if (info.text.n) scratch_puts(&info.text, SLICE("\r\n"));
@@ -229,14 +265,15 @@ void answer_info(struct local_reply *a)
 
 struct info_question info_question_of(const struct command *cmd)
 {
-	struct info_question q = { .has_keyspace = is_wanted(cmd, "keyspace") };
+	struct info_question q = { .has_keyspace = info_wants_section(cmd, "keyspace") };
 	uint32_t count = 0;
 	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
-		if (!sections[i].servers_know || !is_wanted(cmd, sections[i].name)) continue;
+		if (!sections[i].servers_know || !info_wants_section(cmd, sections[i].name))
+			continue;
 		q.section = sections[i].name;
 		count++;
 	}
-	if (count != 1) q.section = is_wanted(cmd, "commandstats") ? "all" : "";
+	if (count != 1) q.section = info_wants_section(cmd, "commandstats") ? "all" : "";
 	return q;
 }
 

@@ -10,6 +10,9 @@
 
 void answer_config_get(struct local_reply *a);
 void answer_info(struct local_reply *a);
+void answer_role(struct local_reply *a);
+/* True if this INFO asks for the section `name`, which is in lower case. */
+bool info_wants_section(const struct command *cmd, const char *name);
 
 /* The parts from which the reply to INFO or CONFIG GET is merged. */
 struct local_told {

@@ -205,6 +205,7 @@ static void (*const answers[LOCAL_MAX])(struct local_reply *a) = {
 	[LOCAL_PING] = answer_ping,
 	[LOCAL_QUIT] = answer_ok,
 	[LOCAL_RESET] = answer_reset,
+	[LOCAL_ROLE] = answer_role,
 	[LOCAL_SLOWLOG_GET] = answer_slowlog_get,
 	[LOCAL_SLOWLOG_LEN] = answer_slowlog_len,
 	[LOCAL_SLOWLOG_RESET] = answer_slowlog_reset,

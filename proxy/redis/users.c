@@ -131,7 +131,7 @@ bool local_redis_may(const struct session *s, const struct pool_spec *pool,
 	case RESP_NOT_ALLOWED: return true;
 	}
 	if (must_authenticate(s, pool)) {
-		scratch_puts(out, SLICE("-NOAUTH Authentication required.\r\n"));
+		scratch_puts(out, SLICE(NOAUTH_REPLY));
 		return false;
 	}
 	return s->unlimited || !s->user || user_may(s, cmd, out);
@@ -211,7 +211,8 @@ void answer_hello(struct local_reply *a)
 	if (h.version) s->resp = (uint8_t)h.version;
 	char version[REDIS_VERSION_BYTES];
 	local_version_text(a->env, version);
-	put_map(a, 7);
+	const bool is_sentinel = a->env->is_sentinel;
+	put_map(a, is_sentinel ? 6 : 7);
 	put_bulk(a, "server");
 	put_bulk(a, "redis");
 	put_bulk(a, "version");
@@ -221,9 +222,11 @@ void answer_hello(struct local_reply *a)
 	put_bulk(a, "id");
 	put_int(a, (int64_t)a->env->client_id);
 	put_bulk(a, "mode");
-	put_bulk(a, "standalone");
-	put_bulk(a, "role");
-	put_bulk(a, "master");
+	put_bulk(a, is_sentinel ? "sentinel" : "standalone");
+	if (!is_sentinel) {
+		put_bulk(a, "role");
+		put_bulk(a, s->is_read_only ? "replica" : "master");
+	}
 	put_bulk(a, "modules");
 	put_array(a, 0);
 }

@@ -7,6 +7,8 @@
 
 #include "proxy/redis/reply.h"
 
+#define NOAUTH_REPLY "-NOAUTH Authentication required.\r\n"
+
 void answer_auth(struct local_reply *a);
 void answer_hello(struct local_reply *a);
 

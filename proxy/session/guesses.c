@@ -2,8 +2,6 @@
 
 #include "proxy/session/replies.h"
 
-enum { FREE_GUESSES = 10 };
-
 void client_tell_wrong_password(struct client_conn *c, const struct route *entry,
 				const struct command *cmd, struct slice error)
 {

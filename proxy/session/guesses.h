@@ -11,6 +11,8 @@
 
 #include "proxy/session/client_state.h"
 
+enum { FREE_GUESSES = 10 }; /* so many wrong passwords are answered at once */
+
 /* Answer a wrong password with `error`. If there have been many wrong passwords, this pauses the
  * client (HOLD_GUESSED), and client_tell_guess() sends the error later. */
 void client_tell_wrong_password(struct client_conn *c, const struct route *entry,

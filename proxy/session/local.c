@@ -69,6 +69,7 @@ struct local_env client_env(struct client_conn *c, const struct route *entry)
 				 .connected_s = client_now_s(c) - c->since_s,
 				 .idle_s = client_now_s(c) - c->active_s,
 				 .waits = c->waiter != NULL,
+				 .master_port = worker_role(c->worker, c->home).master_port,
 				 .figures = client_figures,
 				 .ctx = c };
 	char name[NET_NAME_MAX];

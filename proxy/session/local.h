@@ -46,6 +46,8 @@ struct local_env {
 	uint64_t idle_s;      /* since it has sent or taken anything          */
 	bool waits;	      /* for an element                               */
 	bool pool_fails;      /* for INFO: all requests fail at once          */
+	bool is_sentinel;     /* the listener has `sentinel` */
+	uint16_t master_port; /* snapshot.h: struct listener_role */
 	void (*figures)(void *ctx, struct local_figures *out);
 	/* `stats GROUP` of a program that is called mcrouter; else NULL. */
 	void (*put_stats)(void *ctx, struct slice group, struct scratch *out);

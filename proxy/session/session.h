@@ -43,13 +43,19 @@ struct session {
 	struct session_names *names; /* NULL: nothing said; session_fini() frees it */
 	uint8_t resp;		     /* dialect: 2 or 3                             */
 	bool unlimited;		     /* it may do everything: nothing need be checked */
-	bool in_transaction;	     /* behind a MULTI                              */
-	bool subscribed;	     /* to at least one channel                     */
-	uint8_t muted;		     /* enum muted                                  */
-	uint8_t side_route;	     /* enum side_route */
 	uint16_t last_command;	     /* its op_info.id + 1; 0: none yet */
-	uint32_t database;	     /* SELECT */
-	uint16_t server_database;    /* the same with `distribution: single`; else 0 */
+	union {
+		struct {
+			bool in_transaction; /* behind a MULTI */
+			bool subscribed;     /* to at least one channel */
+			uint8_t muted;	     /* enum muted */
+			bool is_read_only;   /* its listener has `read_only` */
+		};
+		uint32_t any_state; /* each request tests all four at once */
+	};
+	uint32_t database;	  /* SELECT */
+	uint16_t server_database; /* the same with `distribution: single`; else 0 */
+	uint8_t side_route;	  /* enum side_route */
 	uint8_t silent; /* so many SUBSCRIBEs were answered by the process that it came from */
 	uint8_t apart;	/* memcached: enum session_apart                                     */
 	uint8_t prefix_bytes;	       /* of `prefix`; 0: keys are as on the servers */

@@ -205,6 +205,12 @@ static inline const struct route *worker_entry(const struct worker *w, uint16_t 
 	return s && listener < s->entry_count ? s->entries[listener] : NULL;
 }
 
+static inline struct listener_role worker_role(const struct worker *w, uint16_t listener)
+{
+	const struct snapshot *s = w->core.view ? w->core.view->snapshot : NULL;
+	return s && listener < s->entry_count ? s->roles[listener] : (struct listener_role){ 0 };
+}
+
 /* Set `codecs` and `limits` to what the snapshot says. */
 void worker_set_codecs(struct worker *w, const struct snapshot *s);
 

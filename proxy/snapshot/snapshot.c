@@ -173,6 +173,7 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 {
 	for (uint32_t i = 0; i < in->listener_count; i++) {
 		const struct listener_spec *l = in->listeners[i];
+		if (l && l->sentinel) continue;
 		if (l && !l->route) s->named_pools[i] = snapshot_pool_route(s, l->pool);
 		if (l && s->dialect.refuses_all) s->no_pool[i] = xstrdup(s->dialect.refuses_all);
 		if (!l || s->dialect.refuses_all) continue;
@@ -181,6 +182,32 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 		if (l->route && !s->entries[i]) snapshot_build_route(s, i, in);
 		if (!s->entries[i] && !s->no_pool[i])
 			s->no_pool[i] = snapshot_explain_no_pool(s->topology, l, l->pool);
+	}
+}
+
+static uint16_t snapshot_find_master_port(const struct snapshot *s, const struct snapshot_input *in,
+					  const struct route *entry)
+{
+	for (uint32_t i = 0; i < in->listener_count; i++) {
+		if (s->entries[i] != entry || in->listeners[i]->is_read_only) continue;
+		const struct listen_list *addresses = &in->listeners[i]->listen;
+		for (uint32_t k = 0; k < addresses->count; k++)
+			if (addresses->items[k].port != 0) return addresses->items[k].port;
+	}
+	return 0;
+}
+
+static void snapshot_build_roles(struct snapshot *s, const struct snapshot_input *in)
+{
+	for (uint32_t i = 0; i < in->listener_count; i++) {
+		const struct route *entry = s->entries[i];
+		s->roles[i].is_read_only = in->listeners[i] && in->listeners[i]->is_read_only;
+		if (!s->roles[i].is_read_only || !entry) continue;
+		s->roles[i].master_port = snapshot_find_master_port(s, in, entry);
+		if (entry->pool->spec->protocol == PROTOCOL_REDIS) continue;
+		s->entries[i] = NULL;
+		free(s->no_pool[i]);
+		s->no_pool[i] = xstrdup("'read_only' needs a Redis pool");
 	}
 }
 
@@ -309,6 +336,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	s->entry_count = in->listener_count;
 	s->entries = calloc(in->listener_count + 1, sizeof(*s->entries));
 	s->named_pools = xcalloc(in->listener_count + 1, sizeof(*s->named_pools));
+	s->roles = xcalloc(in->listener_count + 1, sizeof(*s->roles));
 	s->no_pool = calloc(in->listener_count + 1, sizeof(*s->no_pool));
 	s->trees = calloc(in->listener_count + 1, sizeof(*s->trees));
 	if (!s->pools || !s->entries || !s->no_pool || !s->trees) abort();
@@ -319,6 +347,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	}
 	snapshot_list_pools(s);
 	snapshot_build_entries(s, in);
+	snapshot_build_roles(s, in);
 	snapshot_build_side_routes(s, in);
 	*snapshot_out = s;
 	return ERR_NONE;
@@ -336,6 +365,7 @@ void snapshot_free(struct snapshot *s)
 	for (uint32_t i = 0; i < s->entry_count; i++) free(s->no_pool[i]);
 	free(s->no_pool);
 	free(s->named_pools);
+	free(s->roles);
 	free(s->limits.rack);
 	free(s->limits.site);
 	json_decref(s->about);

@@ -15,6 +15,13 @@
 
 #include "proxy/snapshot/built_pool.h"
 
+/* What a Redis listener poses as. */
+struct listener_role {
+	bool is_read_only;
+	/* With `is_read_only`: the port of a listener that takes its pool's writes; 0: none. */
+	uint16_t master_port;
+};
+
 struct snapshot {
 	struct snapshot_life life;
 	uint64_t serial;	/* counts up with every snapshot of this process             */
@@ -33,6 +40,7 @@ struct snapshot {
 	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */
 	const struct route **named_pools; /* of each listener with `pool`, also if it refuses all */
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
+	struct listener_role *roles; /* of each listener */
 	uint32_t entry_count;
 	/* Where the side routes of the dialect enter, and their trees; NULL: nowhere. */
 	const struct route *side_entries[SIDE_ROUTE_MAX];

@@ -88,8 +88,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	if (monitors_exist(c->worker)) monitors_show(c, entry, cmd);
 	if (cmd->key_count > 1 && client_refuses_keys_apart(c, entry, cmd)) return;
 	/* One test for all, as nearly always none is true. */
-	if ((c->session.in_transaction | c->session.subscribed | c->session.muted |
-	     c->session.prefix_bytes) &&
+	if ((c->session.any_state | c->session.prefix_bytes) &&
 	    client_answer_in_state(c, entry, cmd))
 		return;
 	switch ((enum op_route)info->route) {
@@ -681,6 +680,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	c->id = w->shared->client_id_base + w->next_client_id++;
 	c->since_s = c->active_s = client_now_s(c);
 	c->session.resp = 2;
+	c->session.is_read_only = worker_role(w, listener).is_read_only;
 	c->reply_bits = FIRST_BITS;
 	if (w->large_bits[listener] > FIRST_BITS) c->reply_bits = w->large_bits[listener];
 	const struct route *entry = worker_entry(w, listener);

@@ -14,6 +14,7 @@
 #include "proxy/redis/local.h"
 #include "proxy/redis/prefix.h"
 #include "proxy/redis/pubsub/pubsub.h"
+#include "proxy/redis/read_only.h"
 #include "proxy/redis/scan.h"
 #include "proxy/redis/script_kill.h"
 #include "proxy/redis/tracking/tracking.h"
@@ -59,6 +60,12 @@ bool client_answer_in_state(struct client_conn *c, const struct route *entry,
 	if (entry->pool->codec->protocol != PROTOCOL_REDIS) return false;
 	session_count_muted(s);
 	if (s->subscribed && client_answer_subscribed(c, cmd)) return true;
+	const char *refusal = read_only_refusal(s, cmd->info);
+	if (refusal) {
+		client_spoil_transaction(c);
+		client_say(c, cmd->info, slice_of(refusal));
+		return true;
+	}
 	if (!s->in_transaction) return client_answer_prefixed(c, entry, cmd);
 	if (cmd->info->id == RESP_QUIT || cmd->info->id == RESP_RESET) {
 		client_end_transaction(c);

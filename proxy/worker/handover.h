@@ -12,6 +12,7 @@
 struct moved_client {
 	int fd;
 	uint16_t listener;
+	bool is_of_sentinel; /* its listener has `sentinel`, so no worker serves it */
 	/* While a pub/sub subscriber is handed over, the two processes talk on a channel of their
 	 * own (redis/pubsub/subscriber_move.h). This token is part of that channel's name. It is 0
 	 * for other clients. */

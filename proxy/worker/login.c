@@ -84,6 +84,15 @@ static bool must_come_anew(const struct worker *w, const struct client_conn *c,
 	return was && pool_needs_new_login(is->pool->spec, was->pool->spec->name);
 }
 
+void client_follow_role(struct client_conn *c)
+{
+	const bool is_read_only = worker_role(c->worker, c->home).is_read_only;
+	/* A client that has selected another pool outlives its listener, and stays read-only. */
+	if (!is_read_only && !worker_entry(c->worker, c->home)) return;
+	if (is_read_only && !c->session.is_read_only && c->transaction) client_spoil_transaction(c);
+	c->session.is_read_only = is_read_only;
+}
+
 void clients_stay_users(struct worker *w, const struct snapshot *old)
 {
 	struct client_conn *c, *next;
@@ -92,6 +101,7 @@ void clients_stay_users(struct worker *w, const struct snapshot *old)
 			client_close(c);
 			continue;
 		}
+		client_follow_role(c);
 		const struct redis_user *was = c->session.user;
 		if (!was) {
 			client_stay_nobody(c);

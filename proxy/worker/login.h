@@ -27,5 +27,7 @@ bool pool_needs_new_login(const struct pool_spec *is, const char *was);
 /* For a client that is not logged in as a named user, recompute whether its pool requires a login.
  * Call it after a new snapshot, and when the client was taken over from an old process. */
 void client_stay_nobody(struct client_conn *c);
+/* Make the client read-only if its listener is. */
+void client_follow_role(struct client_conn *c);
 
 #endif

@@ -176,9 +176,11 @@ static void import_note_listeners(const struct args *a, const struct config *con
 	for (uint32_t i = 0; i < config->listener_count; i++) {
 		const struct listener_spec *l = &config->listeners[i];
 		char *addresses = listen_list_text(&l->listen);
+		const char *target = l->pool != NULL ? l->pool : l->route;
 		out_note(
 		    "note: listening at %s for %s%s must be set in each proxy's own configuration",
-		    addresses, prefix_of(a), l->pool != NULL ? l->pool : l->route);
+		    addresses, target != NULL ? prefix_of(a) : "",
+		    target != NULL ? target : "Sentinel's clients");
 		free(addresses);
 	}
 }

@@ -16,7 +16,8 @@ static bool has_host_names(const struct pool_spec *pool)
 static bool limits_clients(const struct config *config, const struct pool_spec *pool)
 {
 	for (uint32_t i = 0; i < config->listener_count; i++)
-		if (strcmp(config->listeners[i].pool, pool->name) == 0)
+		if (config->listeners[i].pool != NULL &&
+		    strcmp(config->listeners[i].pool, pool->name) == 0)
 			return config->listeners[i].client_connections > 0;
 	return false;
 }

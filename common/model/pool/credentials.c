@@ -214,7 +214,7 @@ static bool has_blanks(const char *text)
 	return text != NULL && strpbrk(text, " \t\r\n") != NULL;
 }
 
-static const char *rule_auth(const struct pool_spec *pool, const struct credentials *c)
+const char *credentials_fault(const struct credentials *c)
 {
 	const int sources = (c->password != NULL) + (c->file != NULL) + (c->env != NULL);
 	if (sources == 0) return c->user != NULL ? "has an 'auth' user but no password" : NULL;
@@ -228,7 +228,14 @@ static const char *rule_auth(const struct pool_spec *pool, const struct credenti
 	if (c->env != NULL && strpbrk(c->env, "$={} ") != NULL)
 		return "needs the bare name of a variable in 'password_env', such as "
 		       "TWINRING_PASSWORD";
-	if (pool->protocol != PROTOCOL_MEMCACHED) return NULL;
+	return NULL;
+}
+
+static const char *rule_auth(const struct pool_spec *pool, const struct credentials *c)
+{
+	const char *fault = credentials_fault(c);
+	const bool has_password = c->password != NULL || c->file != NULL || c->env != NULL;
+	if (fault != NULL || !has_password || pool->protocol != PROTOCOL_MEMCACHED) return fault;
 	if (c->user == NULL && pool->auth_user == NULL)
 		return "is a memcached pool: its 'auth' needs a user, too";
 	/* memcached reads the user and the password as two words of one line. */

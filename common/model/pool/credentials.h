@@ -55,6 +55,9 @@ enum err topology_read_passwords(struct topology *t, const struct topology *befo
  * trouble_out->why gets the reason. */
 bool pool_password_file_changed(const struct pool_spec *pool, struct err_at *trouble_out);
 
+/* Returns NULL, or what is wrong with `c`, as the rest of a sentence about its owner. */
+const char *credentials_fault(const struct credentials *c);
+
 /* Report mistakes in the `auth` of the pool and of its servers. */
 void pool_check_credentials(const struct pool_spec *pool, const struct node *at, struct report *r);
 

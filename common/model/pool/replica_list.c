@@ -239,6 +239,13 @@ void replica_spec_fini(struct replica_spec *instance)
 	instance->rack = NULL;
 }
 
+int replica_list_find(const struct replica_list *list, const struct endpoint *endpoint)
+{
+	for (uint32_t i = 0; i < list->count; i++)
+		if (endpoint_equal(&list->items[i].endpoint, endpoint)) return (int)i;
+	return -1;
+}
+
 static void replica_list_fini(void *field)
 {
 	struct replica_list *list = field;

@@ -54,6 +54,9 @@ const char *replica_spec_parse(const char *text, struct replica_spec *out);
 void replica_spec_print(const struct replica_spec *instance, struct scratch *out);
 void replica_spec_fini(struct replica_spec *instance);
 
+/* The index of the first item with this endpoint, or -1. */
+int replica_list_find(const struct replica_list *list, const struct endpoint *endpoint);
+
 /* Returns NULL, or what is wrong with this name of a rack. */
 const char *rack_name_fault(const char *name);
 

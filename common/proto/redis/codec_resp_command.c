@@ -64,7 +64,7 @@ static int shown(struct slice s, size_t most)
 }
 
 /* redis' own words: clients look for them to see what a server can do. */
-static void refuse_unknown(struct parser *p, struct command *cmd)
+void resp_refuse_unknown(struct parser *p, struct command *cmd)
 {
 	enum { SHOWN_MAX = 128 };
 	char args[2 * SHOWN_MAX];
@@ -119,7 +119,7 @@ resolve_learnt(struct parser *p, const struct codec_limits *limits, struct comma
 	case LEARNT_NEW:
 	case LEARNT_ASKED: return PARSE_UNSURE;
 	case LEARNT_GOOD: break;
-	case LEARNT_UNKNOWN: refuse_unknown(p, cmd); break;
+	case LEARNT_UNKNOWN: resp_refuse_unknown(p, cmd); break;
 	case LEARNT_FORBIDDEN:
 		resp_refuse(
 		    p, cmd,

@@ -30,6 +30,8 @@ void resp_refuse(struct parser *p, struct command *cmd, const char *format, ...)
 /* As resp_refuse(), for a valid command that a proxy cannot support. `what` is, for example,
  * "'sort' with BY". */
 void resp_unsupported(struct parser *p, struct command *cmd, const char *what, const char *why);
+/* Refuse the command as Redis refuses one that it does not know. */
+void resp_refuse_unknown(struct parser *p, struct command *cmd);
 
 /* Find the command's keys by the rule in its table row, and refuse Twinring's internal keys. False:
  * the command is refused, and cmd->error says why. */

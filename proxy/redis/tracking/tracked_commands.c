@@ -1,3 +1,4 @@
+#include "proxy/redis/read_only.h"
 #include "proxy/redis/tracking/tracked_commands.h"
 
 #include "common/proto/redis/resp_effects.h"
@@ -32,7 +33,7 @@ bool tracked_command_is_allowed(const struct client_conn *c, const struct route 
 	const bool may = c->session.unlimited ||
 			 local_redis_may(&c->session, client_home(c, entry)->pool->spec, cmd, &why);
 	scratch_fini(&why);
-	return may;
+	return may && !read_only_refusal(&c->session, cmd->info);
 }
 
 /* True if CLIENT CACHING applies to the command that follows `cmd`. As in Redis, the effect of

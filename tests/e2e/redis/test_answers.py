@@ -303,7 +303,7 @@ def test_scripts_without_keys(world):
 def test_one_server_answers_for_itself(world):
     servers = world.redis(2)
     proxy = world.proxy({"one": pool("redis", servers[:1]), "two": pool("redis", servers)})
-    lines = [("ROLE",), ("LASTSAVE",), ("FUNCTION", "DUMP"), ("MEMORY", "DOCTOR"), ("LATENCY", "DOCTOR")]
+    lines = [("LASTSAVE",), ("FUNCTION", "DUMP"), ("MEMORY", "DOCTOR"), ("LATENCY", "DOCTOR")]
     with proxy.raw("one") as one, proxy.raw("two") as two:
         for line in lines:
             assert not one.resp(*line).startswith(b"-"), line

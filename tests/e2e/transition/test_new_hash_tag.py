@@ -125,7 +125,7 @@ def test_a_change_says_what_a_single_server_refuses_meanwhile(world):
 
     def refused():
         return [client.resp(*words).startswith(b"-")
-                for words in [("EVAL", "return 1", 0), ("SORT", "l", "BY", "w*"), ("ROLE",)]]
+                for words in [("EVAL", "return 1", 0), ("SORT", "l", "BY", "w*"), ("LASTSAVE",)]]
     assert refused() == [False] * 3
     assert SINGLE not in pool.warnings("pool", "set", "p", "timeout_ms=900", "--dry-run")
     assert f"from now on, {SINGLE}" in pool.warnings("expand", "p", new.text, "s1", "--dry-run")

@@ -427,9 +427,9 @@ START_TEST(one_server_answers_for_itself)
 {
 	struct codec_limits one = limits;
 	one.one_server = true;
-	ck_assert_int_eq(command_of("ROLE", &one).info->route, OP_KEY);
+	ck_assert_int_eq(command_of("LASTSAVE", &one).info->route, OP_KEY);
 	ck_assert_int_eq(command_of("FUNCTION DUMP", &one).info->route, OP_KEY);
-	ck_assert_int_eq(command_of("ROLE", &limits).info->route, OP_REFUSED);
+	ck_assert_int_eq(command_of("LASTSAVE", &limits).info->route, OP_REFUSED);
 }
 END_TEST
 
