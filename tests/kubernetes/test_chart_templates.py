@@ -184,3 +184,25 @@ def test_the_manual_has_what_the_chart_requests_on_three_nodes(values, row):
     disks = f"{volumes}, with {gigabytes} GiB in all" if volumes else "none"
     assert f"| {row} | {count} | {megabytes:,} MiB | {disks} |" in (
         ROOT / "deploy/doc/reference/kubernetes.md").read_text()
+
+
+def test_one_value_adds_the_sentinel_listener(tmp_path):
+    shop = {**SHOP["pools"]["shop"], "sentinel": "mymaster"}
+    docs = render({"pools": {"shop": shop}, "proxy": {"sentinel": {"down_after_ms": 900}}})
+    path = tmp_path / "proxy.yml"
+    path.write_text(find(docs, "ConfigMap")["data"]["proxy.yml"])
+    checked = subprocess.run([DEFAULT_BUILD / "twinring-proxy", "-t", "-c", path],
+                             capture_output=True, text=True, check=False)
+    assert checked.returncode == 0, checked.stderr
+    assert json.loads(path.read_text())["listeners"][-2:] == [
+        {"listen": "[::]:16379", "pool": "shop", "read_only": True},
+        {"listen": "[::]:26379", "sentinel": {"down_after_ms": 900, "masters": [
+            {"name": "mymaster", "pool": "shop", "announce": ["twinring.default.svc:6379"],
+             "replicas": ["twinring.default.svc:16379"]}]}}]
+    allowed = find(docs, "NetworkPolicy", "twinring-proxy")["spec"]["ingress"][0]
+    for ports in find(docs, "Service")["spec"]["ports"], allowed["ports"]:
+        assert {port["port"] for port in ports} == {11211, 6379, 16379, 26379}
+    assert "26379" not in attempt(SHOP).stdout
+    for other in "a", "z":
+        pools = {"shop": shop, other: {"type": "redis", "port": 16379}}
+        assert "16379" in attempt({"pools": pools}).stderr

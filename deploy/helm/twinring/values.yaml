@@ -19,6 +19,9 @@ fullnameOverride: ""
 # `spec` takes all options of a pool. A pool may also set any value of its type's section below,
 # such as `replicas`. With `spec: {distribution: single}`, clients of a storage pool with one shard
 # can select all its databases.
+#
+# A Redis pool with `sentinel: MASTER-NAME` also serves applications that ask Sentinel, at the
+# Service's port 26379. Its read-only listener takes the pool's port plus 10000.
 pools:
   cache:
     type: memcached
@@ -100,6 +103,7 @@ proxy:
     threads: 2
     shutdown_delay_ms: 10000        # after TERM: not ready, but still serving
     shutdown_timeout_ms: 10000      # then in-flight requests finish
+  sentinel: {}                      # more options of the Sentinel listener, such as `auth`
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 1Gi}

@@ -4,10 +4,18 @@
 {{- end }}
 
 {{- define "twinring.proxy.file" -}}
-{{- $listeners := list }}{{ $specs := dict }}
+{{- $listeners := list }}{{ $specs := dict }}{{ $masters := list }}
+{{- $service := printf "%s.%s.svc" (include "twinring.name" .) .Release.Namespace }}
 {{- range $pool, $values := include "twinring.pools" . | fromYaml }}
 {{- $listeners = append $listeners (dict "listen" (printf "[::]:%d" (int $values.port)) "pool" $pool) }}
+{{- if $values.sentinel }}
+{{- $listeners = append $listeners (dict "listen" (printf "[::]:%d" (int $values.readOnlyPort)) "pool" $pool "read_only" true) }}
+{{- $masters = append $masters (dict "name" $values.sentinel "pool" $pool "announce" (list (printf "%s:%d" $service (int $values.port))) "replicas" (list (printf "%s:%d" $service (int $values.readOnlyPort)))) }}
+{{- end }}
 {{- $_ := set $specs $pool (omit $values.spec "mode") }}{{/* without agents, each pool is a cache */}}
+{{- end }}
+{{- if $masters }}
+{{- $listeners = append $listeners (dict "listen" "[::]:26379" "sentinel" (merge (dict "masters" $masters) (.Values.proxy.sentinel | default dict))) }}
 {{- end }}
 {{- $proxy := merge (dict "control" "/run/twinring/proxy.sock" "metrics" "[::]:9150") .Values.proxy.options }}
 {{- $file := dict "proxy" $proxy "listeners" $listeners }}

@@ -8,6 +8,17 @@
   {{- if hasKey $ports $port }}{{ fail (printf "pools.%s.port: %s is the port of %s" $name $port (get $ports $port)) }}{{ end }}
   {{- $_ := set $ports $port (print "the pool " $name) }}
   {{- $spec := $given.spec | default dict }}
+  {{- $isRedis := or (eq $pool.type "redis") (eq "redis" (toString $spec.protocol)) (eq "true" (toString $spec.redis)) }}
+  {{- if $pool.sentinel }}
+    {{- if not $isRedis }}{{ fail (printf "pools.%s.sentinel needs a Redis pool" $name) }}{{ end }}
+    {{- $_ := set $pool "readOnlyPort" (add (int $pool.port) 10000) }}
+    {{- range $own, $use := dict (toString $pool.readOnlyPort) (print "the read-only listener of " $name) "26379" "the Sentinel listener" }}
+      {{- if or (gt (int $own) 65535) (and (hasKey $ports $own) (ne $use (get $ports $own))) (eq 16379 (int $pool.port)) }}
+        {{- fail (printf "pools.%s.sentinel: the port %s is not free for %s" $name $own $use) }}
+      {{- end }}
+      {{- $_ := set $ports $own $use }}
+    {{- end }}
+  {{- end }}
   {{- $hasServers := or (hasKey $spec "servers") (ne "" (print (dig "dns" "host" "" $spec) (dig "dns" "srv" "" $spec))) }}
   {{- if ne $hasServers (eq $pool.type "external") }}
     {{- fail (printf "pools.%s: for your own servers, set type to external, and spec.servers or spec.dns" $name) }}
@@ -28,7 +39,6 @@
     {{- $_ := set $base "redis_users" (dict "default" "on CLIENT_HASHES ~* &* +@all") }}
   {{- end }}
   {{- if not (include "twinring.hasAgents" $) }}
-    {{- $isRedis := or (eq $pool.type "redis") (eq "redis" (toString $spec.protocol)) (eq "true" (toString $spec.redis)) }}
     {{- if or (eq $pool.type "redis") (and $isRedis (ne "cache" (toString $spec.mode))) }}
       {{- fail (printf "pools.%s is a storage pool, which needs the agents: set agent.enabled to true" $name) }}
     {{- end }}
@@ -40,6 +50,15 @@
 {{- end }}{{ end }}
 {{- if not $pools }}{{ fail "pools: there is no pool" }}{{ end }}
 {{- toYaml $pools }}
+{{- end }}
+
+{{/* The Service's ports for Sentinel's clients, as YAML. No pool's name is as long as these. */}}
+{{- define "twinring.sentinelPorts" -}}
+{{- $ports := dict }}
+{{- range $name, $pool := include "twinring.pools" . | fromYaml }}{{ if $pool.sentinel }}
+  {{- $_ := set (set $ports "sentinel-listener" 26379) (print "read-only-listener-" $name) $pool.readOnlyPort }}
+{{- end }}{{ end }}
+{{- toYaml $ports }}
 {{- end }}
 
 {{/* These take (list SERVICE POOL). A pod that DNS drops hands its keys over, so many may go at once. */}}

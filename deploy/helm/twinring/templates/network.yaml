@@ -28,6 +28,9 @@ spec:
         {{- range include "twinring.pools" $ | fromYaml }}
         - port: {{ int .port }}
         {{- end }}
+        {{- range include "twinring.sentinelPorts" $ | fromYaml }}
+        - port: {{ int . }}
+        {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.monitors }}
     - from: {{ toJson . }}

@@ -96,3 +96,6 @@ spec:
     {{- range $pool, $values := $pools }}
     - {name: {{ quote $pool }}, port: {{ int $values.port }}, targetPort: {{ quote $pool }}}
     {{- end }}
+    {{- range $use, $port := include "twinring.sentinelPorts" . | fromYaml }}
+    - {name: {{ quote $use }}, port: {{ int $port }}, targetPort: {{ int $port }}}
+    {{- end }}
