@@ -122,8 +122,8 @@ START_TEST(a_client_that_hangs_up_while_the_proxy_connects_starts_it_too)
 	sim_start("redis", 2, HANGUP, "");
 	fake_set_accept(SIM_PORT, ACCEPT_NEVER);
 	client = sim_client();
-	if (_i == 0) sim_send(client, "get %s\r\n", sim_key(0, 0));
-	else sim_send(client, "hello 3\r\n");
+	/* HELLO stops waiting for the server after 500 ms, and the GET behind it waits on. */
+	sim_send(client, "%sget %s\r\n", _i == 0 ? "" : "hello 3\r\n", sim_key(0, 0));
 	sim_pass_ms(1000);
 	hang_up(client, 0);
 	ck_assert_uint_le(ms_until_down(0), 20);
