@@ -91,7 +91,7 @@ void cost_single_server_text(const struct pool_spec *from, const struct pool_spe
 	if (from->protocol != PROTOCOL_REDIS || to->protocol != PROTOCOL_REDIS) return;
 	if (from->server_count != 1 || pool_is_cluster(from) || pool_is_cluster(to)) return;
 	scratch_printf(out,
-		       "%s the pool refuses what needs a single server: SORT by patterns, ROLE, "
+		       "%s the pool refuses what needs a single server: SORT by patterns, "
 		       "BGSAVE and similar commands",
 		       to->server_count == 1 ? "until the change is over," : "from now on,");
 	if (!to->allow_scripts) return;
