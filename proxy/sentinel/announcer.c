@@ -30,13 +30,14 @@ static void emit_switch(const struct announced_master *m, sentinel_event_fn *fn,
 	emit_master(m, "-sdown", fn, ctx);
 }
 
-static const char *channel_of(const struct ping *p)
+static const char *channel_of(const struct address_ping *p)
 {
 	return p->state == PING_DOWN ? "+sdown" : "-sdown";
 }
 
 /* `role` is "slave" or "sentinel". */
-static void emit_member(const struct announced_master *m, const char *role, const struct ping *p)
+static void emit_member(const struct announced_master *m, const char *role,
+			const struct address_ping *p)
 {
 	const struct announcer_env *env = &m->announcer->env;
 	const struct endpoint *e = p->endpoint, *master = m->current->endpoint;
@@ -55,7 +56,7 @@ void announcer_repeat_switches(const struct announcer *a, sentinel_event_fn *fn,
 /* --- the choice ---------------------------------------------------------------------------- */
 
 static void master_switch(struct announced_master *m, const struct endpoint *from,
-			  const struct ping *to)
+			  const struct address_ping *to)
 {
 	endpoint_fini(&m->previous);
 	m->previous = endpoint_copy(from);
@@ -67,18 +68,19 @@ static void master_switch(struct announced_master *m, const struct endpoint *fro
 	emit_switch(m, m->announcer->env.on_event, m->announcer->env.ctx);
 }
 
-static const struct ping *master_choose(const struct announced_master *m)
+static const struct address_ping *master_choose(const struct announced_master *m)
 {
 	const bool is_down = m->current->state == PING_DOWN;
 	const uint64_t needed_us = is_down ? 0 : m->announcer->spec->return_after_ms * 1000ULL;
-	const struct ping *end = is_down ? m->candidates + m->spec->announce.count : m->current;
-	for (const struct ping *p = m->candidates; p < end; p++)
+	const struct address_ping *end =
+	    is_down ? m->candidates + m->spec->announce.count : m->current;
+	for (const struct address_ping *p = m->candidates; p < end; p++)
 		if (ping_answers(p) && p->succeeded_us - p->healthy_since_us >= needed_us) return p;
 	return m->current;
 }
 
 /* True if the address has changed its state. */
-static bool tick_and_log(struct ping *p)
+static bool tick_and_log(struct address_ping *p)
 {
 	const bool was_down = p->state == PING_DOWN;
 	if (!ping_tick(p)) return false;
@@ -92,12 +94,13 @@ static bool tick_and_log(struct ping *p)
 static void master_tick(struct announced_master *m)
 {
 	const struct announcer_env *env = &m->announcer->env;
-	for (struct ping *p = m->candidates; p < m->candidates + m->spec->announce.count; p++)
+	for (struct address_ping *p = m->candidates; p < m->candidates + m->spec->announce.count;
+	     p++)
 		if (tick_and_log(p) && p == m->current)
 			emit_master(m, channel_of(p), env->on_event, env->ctx);
-	const struct ping *chosen = master_choose(m);
+	const struct address_ping *chosen = master_choose(m);
 	if (chosen != m->current) master_switch(m, m->current->endpoint, chosen);
-	for (struct ping *p = m->replicas; p < m->replicas + m->spec->replicas.count; p++)
+	for (struct address_ping *p = m->replicas; p < m->replicas + m->spec->replicas.count; p++)
 		if (tick_and_log(p)) emit_member(m, "slave", p);
 }
 
@@ -155,7 +158,7 @@ static void on_peer_choice(void *ctx, const struct server_answer *answer)
 		master_switch(m, m->current->endpoint, &m->candidates[index]);
 }
 
-static void peer_on_connected(struct ping *p)
+static void peer_on_connected(struct address_ping *p)
 {
 	struct sentinel_peer *peer = (struct sentinel_peer *)p;
 	const struct announcer *a = p->owner;
@@ -166,7 +169,7 @@ static void peer_on_connected(struct ping *p)
 				    "GET-MASTER-ADDR-BY-NAME", a->spec->masters[i].name);
 }
 
-static struct credentials peer_login(const struct ping *p)
+static struct credentials peer_login(const struct address_ping *p)
 {
 	const struct announcer *a = p->owner;
 	return (struct credentials){ .user = a->spec->user, .password = a->password };
@@ -200,24 +203,24 @@ const struct pool_spec *announcer_pool_of(const struct announced_master *m)
 }
 
 /* After the login, PING fails at a proxy that reaches no server. */
-static struct credentials master_login(const struct ping *p)
+static struct credentials master_login(const struct address_ping *p)
 {
 	const struct pool_spec *pool = announcer_pool_of(p->owner);
 	if (pool == NULL || pool->protocol != PROTOCOL_REDIS) return (struct credentials){ 0 };
 	return credentials_of(pool, NULL);
 }
 
-static struct ping *pings_new(struct announced_master *m, const struct replica_list *list)
+static struct address_ping *pings_new(struct announced_master *m, const struct replica_list *list)
 {
 	static const struct ping_hooks hooks = { .login = master_login };
 	const struct announcer *a = m->announcer;
-	struct ping *pings = xcalloc(list->count, sizeof(*pings));
+	struct address_ping *pings = xcalloc(list->count, sizeof(*pings));
 	for (uint32_t i = 0; i < list->count; i++)
 		ping_init(&pings[i], a->env.loop, a->spec, &list->items[i].endpoint, &hooks, m);
 	return pings;
 }
 
-static void pings_free(struct ping *pings, uint32_t count)
+static void pings_free(struct address_ping *pings, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) ping_fini(&pings[i]);
 	free(pings);

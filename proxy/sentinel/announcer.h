@@ -21,16 +21,16 @@ enum { SENTINEL_ID_CHARS = 40 };
 struct announced_master {
 	const struct master_spec *spec;
 	struct announcer *announcer;
-	struct ping *candidates; /* one for each of spec->announce */
-	struct ping *replicas;	 /* one for each of spec->replicas */
-	const struct ping *current;
+	struct address_ping *candidates; /* one for each of spec->announce */
+	struct address_ping *replicas;	 /* one for each of spec->replicas */
+	const struct address_ping *current;
 	struct endpoint previous; /* before the last switch; `host` is NULL if there was none */
 	uint64_t switch_count;
 	uint64_t switched_us; /* clock_now_us() of the last switch, or else of the start */
 };
 
 struct sentinel_peer {
-	struct ping ping;		/* must be first */
+	struct address_ping ping;	/* must be first */
 	char id[SENTINEL_ID_CHARS + 1]; /* "": not known yet */
 	uint32_t answer_count;		/* of the questions about masters on this connection */
 };

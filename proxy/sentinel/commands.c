@@ -47,7 +47,7 @@ static void section_sentinel(const struct sentinel_request *r, struct scratch *t
 		       a->spec->master_count);
 	for (uint32_t i = 0; i < a->spec->master_count; i++) {
 		const struct announced_master *m = &a->masters[i];
-		const struct ping *p = m->current;
+		const struct address_ping *p = m->current;
 		scratch_printf(
 		    text, "master%u:name=%s,status=%s,address=%s:%u,slaves=%u,sentinels=%u\r\n", i,
 		    m->spec->name, p->state == PING_DOWN ? "sdown" : "ok", p->endpoint->host,

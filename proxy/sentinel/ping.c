@@ -7,7 +7,7 @@
 
 enum { REPLY_MAX_BYTES = 4096, RETRY_MAX_MS = 250 };
 
-static void ping_fail(struct ping *p, struct slice why)
+static void ping_fail(struct address_ping *p, struct slice why)
 {
 	p->healthy_since_us = 0;
 	snprintf(p->why, sizeof(p->why), "%.*s", (int)why.n, why.p);
@@ -23,7 +23,7 @@ static bool is_good_reply(struct slice reply)
 
 static void on_reply(void *ctx, const struct server_answer *a)
 {
-	struct ping *p = ctx;
+	struct address_ping *p = ctx;
 	p->sent_us = 0;
 	if (a->why != NULL) return;
 	p->replied_us = clock_now_us();
@@ -36,7 +36,7 @@ static void on_reply(void *ctx, const struct server_answer *a)
 	if (p->healthy_since_us == 0) p->healthy_since_us = p->replied_us;
 }
 
-static void ping_send(struct ping *p)
+static void ping_send(struct address_ping *p)
 {
 	if (!server_conn_up(p->conn) || p->sent_us != 0) return;
 	p->sent_us = clock_now_us();
@@ -50,7 +50,7 @@ static void ignore_reply(void *, const struct server_answer *)
 
 static void on_up(void *ctx)
 {
-	struct ping *p = ctx;
+	struct address_ping *p = ctx;
 	const struct credentials c = p->hooks->login(p);
 	if (c.password != NULL)
 		server_conn_command(p->conn, ignore_reply, p, "AUTH",
@@ -64,7 +64,7 @@ static void on_down(void *ctx, const char *why)
 	ping_fail(ctx, slice_of(why));
 }
 
-void ping_init(struct ping *p, struct io_loop *loop, const struct sentinel_spec *spec,
+void ping_init(struct address_ping *p, struct io_loop *loop, const struct sentinel_spec *spec,
 	       const struct endpoint *endpoint, const struct ping_hooks *hooks, void *owner)
 {
 	static const struct server_conn_events events = { .on_up = on_up, .on_down = on_down };
@@ -75,27 +75,27 @@ void ping_init(struct ping *p, struct io_loop *loop, const struct sentinel_spec 
 					  .retry_ms =
 					      MIN(spec->down_after_ms / PING_TICKS, RETRY_MAX_MS),
 					  .answer_max = REPLY_MAX_BYTES };
-	*p = (struct ping){ .endpoint = endpoint, .hooks = hooks, .owner = owner };
+	*p = (struct address_ping){ .endpoint = endpoint, .hooks = hooks, .owner = owner };
 	p->replied_us = p->succeeded_us = clock_now_us();
 	p->conn = server_conn_new(loop, &peer, &events, p);
 }
 
-void ping_fini(struct ping *p)
+void ping_fini(struct address_ping *p)
 {
 	server_conn_free(&p->conn);
 }
 
-bool ping_answers(const struct ping *p)
+bool ping_answers(const struct address_ping *p)
 {
 	return p->healthy_since_us != 0 && p->silent_ticks <= PING_TICKS / 2;
 }
 
-bool ping_is_disconnected(const struct ping *p)
+bool ping_is_disconnected(const struct address_ping *p)
 {
 	return !server_conn_up(p->conn) && p->why[0] != '\0';
 }
 
-bool ping_tick(struct ping *p)
+bool ping_tick(struct address_ping *p)
 {
 	const enum ping_state before = p->state;
 	if (p->silent_ticks == PING_TICKS) {

@@ -21,16 +21,16 @@ enum ping_state {
 	PING_DOWN,
 };
 
-struct ping;
+struct address_ping;
 
 struct ping_hooks {
 	/* The login for a new connection; `password` is NULL if there is none. */
-	struct credentials (*login)(const struct ping *p);
+	struct credentials (*login)(const struct address_ping *p);
 	/* A new connection may get further questions. NULL: there are none. */
-	void (*on_connected)(struct ping *p);
+	void (*on_connected)(struct address_ping *p);
 };
 
-struct ping {
+struct address_ping {
 	const struct endpoint *endpoint;
 	const struct ping_hooks *hooks;
 	void *owner;
@@ -46,15 +46,15 @@ struct ping {
 	char why[160]; /* why the last PING has failed */
 };
 
-void ping_init(struct ping *p, struct io_loop *loop, const struct sentinel_spec *spec,
+void ping_init(struct address_ping *p, struct io_loop *loop, const struct sentinel_spec *spec,
 	       const struct endpoint *endpoint, const struct ping_hooks *hooks, void *owner);
-void ping_fini(struct ping *p);
+void ping_fini(struct address_ping *p);
 
 /* Update `state`, and send the next PING. True if `state` has changed. */
-bool ping_tick(struct ping *p);
+bool ping_tick(struct address_ping *p);
 /* True if the last PING has succeeded, and the next is not late. */
-bool ping_answers(const struct ping *p);
+bool ping_answers(const struct address_ping *p);
 /* True if the connection has failed, and there is no new one yet. */
-bool ping_is_disconnected(const struct ping *p);
+bool ping_is_disconnected(const struct address_ping *p);
 
 #endif

@@ -36,7 +36,7 @@ static void put_ms_since(const struct query *q, const char *name, uint64_t since
 }
 
 /* Begin a description, which has `more` fields after these. */
-static void put_instance(const struct query *q, const struct ping *p, const char *role,
+static void put_instance(const struct query *q, const struct address_ping *p, const char *role,
 			 const char *name, const char *run_id, uint32_t more)
 {
 	enum { COMMON_FIELDS = 11 };
@@ -90,7 +90,7 @@ static char *name_of(const struct endpoint *e)
 	return text.p;
 }
 
-static void put_replica(const struct query *q, const struct ping *p)
+static void put_replica(const struct query *q, const struct address_ping *p)
 {
 	const struct endpoint *master = q->master->current->endpoint;
 	char *name = name_of(p->endpoint);

@@ -52,7 +52,8 @@ void subscriptions_add(struct subscriptions *s, struct local_reply *a)
 		const struct slice name = arg(a, i);
 		if (find(s, name, is_pattern) == s->count) {
 			s->items = xreallocarray(s->items, s->count + 1, sizeof(*s->items));
-			s->items[s->count] = (struct subscription){ .is_pattern = is_pattern };
+			s->items[s->count] =
+			    (struct event_subscription){ .is_pattern = is_pattern };
 			scratch_puts(&s->items[s->count++].name, name);
 		}
 		confirm(a, &name, s->count);

@@ -9,13 +9,13 @@
 
 #include "proxy/redis/reply.h"
 
-struct subscription {
+struct event_subscription {
 	struct scratch name;
 	bool is_pattern;
 };
 
 struct subscriptions {
-	struct subscription *items;
+	struct event_subscription *items;
 	uint32_t count;
 };
 
