@@ -4,9 +4,9 @@
  * The proxy does not translate replies between RESP2 and RESP3. Many clients begin with HELLO 3,
  * and fall back to RESP2 if it is refused. So the proxy sends its own HELLO 3 to each server that
  * the client can reach (server/base/dest_facts.h). The client's HELLO 3 waits until each of these
- * servers has answered, has turned out to be unreachable, or has been silent for RESP3_AWAITED_US. The answers also give the servers'
- * versions. The proxy's reply to any HELLO includes a Redis version, so a client's HELLO for RESP2
- * waits for these answers too.
+ * servers has answered, has turned out to be unreachable, or has been silent for RESP3_AWAITED_US.
+ * The answers also give the servers' versions. The proxy's reply to any HELLO includes a Redis
+ * version, so a client's HELLO for RESP2 waits for these answers too.
  *
  * Threads:   the worker's own.
  * Ownership: the version that the proxy last reported for a pool is in stats_pool.redis_version.

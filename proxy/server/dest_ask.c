@@ -85,6 +85,5 @@ void dest_end_questions(struct dest *d, const struct conn *c)
 {
 	dest_on_label(d);
 	if (d->meta == DEST_META_ASKED && d->lanes[0] == c) dest_set_meta(d, DEST_META_SILENT);
-	if (dest_resp3_is_in_flight(d) && d->lanes[asking_lane(d)] == c)
-		dest_resp3_end_question(d);
+	if (dest_resp3_is_in_flight(d) && d->lanes[asking_lane(d)] == c) dest_resp3_end_question(d);
 }

@@ -161,7 +161,7 @@ struct worker {
 	struct worker_own_store own_store;
 	struct io_timer second;
 	struct io_timer hello_timer; /* redis/hello.c: runs while a HELLO waits for a server */
-	uint32_t client_count; /* atomic: main reads it to choose a worker */
+	uint32_t client_count;	     /* atomic: main reads it to choose a worker */
 	uint32_t next_client_id;
 	uint32_t entry_clients[LISTENERS_MAX];	/* this worker's, by listener */
 	struct pool_slot *slots[LISTENERS_MAX]; /* metrics of the listener's pool; NULL: none */
