@@ -120,7 +120,7 @@ VIEWED = {
         MEMORY USAGE <list> | OBJECT IDLETIME <list> | OBJECT REFCOUNT <string>
         ACL HELP | CLIENT HELP | COMMAND HELP | CONFIG HELP | FUNCTION HELP | LATENCY HELP
         MEMORY HELP | MODULE HELP | PUBSUB HELP | SCRIPT HELP | SLOWLOG HELP
-        AUTH x | HELLO 2 | INFO | LOLWUT
+        AUTH x | HELLO 2 | INFO | LOLWUT | ROLE
         TIME | CLIENT ID | CLIENT INFO | CLIENT LIST | CLIENT TRACKINGINFO | CLIENT CACHING yes
         CLIENT TRACKING off | COMMAND | COMMAND COUNT | COMMAND DOCS get | COMMAND INFO get
         COMMAND LIST | CONFIG REWRITE | SLOWLOG GET | SLOWLOG LEN | PUBSUB CHANNELS | PUBSUB NUMPAT
@@ -174,7 +174,7 @@ acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users trimslots
 client|import-source commandlog|get commandlog|len commandlog|reset hotkeys|get hotkeys|reset
 hotkeys|start hotkeys|stop"""
 FOR_ONE_SERVER = """
-bgrewriteaof bgsave save lastsave role function|dump function|stats latency|doctor latency|graph
+bgrewriteaof bgsave save lastsave function|dump function|stats latency|doctor latency|graph
 latency|histogram memory|doctor memory|malloc-stats memory|purge memory|stats script|show"""
 
 
