@@ -409,7 +409,8 @@ def test_on_error_close_without_replicas(site):
     site.reload(single(site.server, on_error="close"))
     c = site.client(1)
     site.server.kill()
-    assert c.send(command("PING") + command("GET", "k")).to_eof() == b"+PONG\r\n"
+    # Not PING, which fails once the server is marked down.
+    assert c.send(command("ECHO", "e") + command("GET", "k")).to_eof() == b"$1\r\ne\r\n"
 
 
 def test_a_pool_that_gives_the_option_up_has_only_database_0(site):
