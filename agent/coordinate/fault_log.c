@@ -4,7 +4,6 @@
 
 #include "agent/config/agent_events.h"
 #include "agent/coordinate/pool/replicas.h"
-#include "agent/view/fault_list.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
 #include "common/base/clock.h"
@@ -47,34 +46,34 @@ static void read_hosts(struct fault_log *l, struct mirror *mirror)
 
 static bool lacks_primary(const struct diagnosis_context *scene, const char *server)
 {
-	return json_is_null(json_object_get(json_object_get(scene->replicated, server), "primary"));
+	const struct shard_status *shard = array_find(scene->shards, server);
+	return shard != NULL && !text_is_set(shard->primary);
 }
 
 static void tell_fault(struct managed_pool *mp, const struct diagnosis_context *scene,
-		       json_t *fault)
+		       struct pool_fault fault)
 {
-	diagnosis_add(scene, fault);
-	json_t *sentence = fault_sentence(fault);
-	char *why = xasprintf("%s; %s", json_string_value(sentence), out_string(fault, "help"));
-	managed_pool_announce_server(mp, agent_event_name(AGENT_EVENT_FAILING),
-				     out_string(fault, "server"), why);
-	free(why);
-	json_decref(sentence);
+	struct arena a = { 0 };
+	diagnosis_add(&a, scene, &fault);
+	managed_pool_announce_server(
+	    mp, agent_event_name(AGENT_EVENT_FAILING), fault.server,
+	    arena_printf(&a, "%s; %s", pool_fault_sentence(&a, &fault), fault.help));
+	arena_fini(&a);
 }
 
 /* Announce the faults that have lasted long enough. Returns all present faults in the format that
  * fault_log.known has for one pool. Also deletes the present faults from `before`, so that only
  * those that have ended remain there. */
 static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_context *scene,
-			const json_t *faults, json_t *before)
+			struct pool_faults faults, json_t *before)
 {
 	const uint64_t now_us = clock_now_us();
-	json_t *now = json_object(), *fault = NULL;
-	size_t i = 0;
-	json_array_foreach (faults, i, fault) {
-		const char *server = out_string(fault, "server");
-		if (i >= FAULTS_PER_POOL_MAX || lacks_primary(scene, server)) continue;
-		char *key = xasprintf("%s %s", out_string(fault, "error"), server);
+	json_t *now = json_object();
+	for (size_t i = 0; i < faults.count && i < FAULTS_PER_POOL_MAX; i++) {
+		const struct pool_fault *fault = &faults.items[i];
+		const char *server = fault->server;
+		if (lacks_primary(scene, server)) continue;
+		char *key = xasprintf("%s %s", fault->error, server);
 		json_t *entry = json_incref(json_object_get(before, key));
 		if (entry == NULL)
 			entry = json_pack("{s:s, s:I}", "server", server, "seen_us",
@@ -82,7 +81,7 @@ static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_context 
 		if (now_us - (uint64_t)out_integer(entry, "seen_us") >= LASTS_US &&
 		    json_object_get(entry, "is_told") == NULL) {
 			json_object_set_new(entry, "is_told", json_true());
-			tell_fault(mp, scene, fault);
+			tell_fault(mp, scene, *fault);
 		}
 		if (json_object_get(now, key) == NULL) json_object_set(now, key, entry);
 		json_object_del(before, key);
@@ -95,7 +94,7 @@ static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_context 
 /* Announce the end of the faults in `gone`. Skip a server that now has another problem, because
  * that server has not recovered. */
 static void tell_ended(struct managed_pool *mp, const struct diagnosis_context *scene,
-		       const json_t *faults, json_t *gone)
+		       struct pool_faults faults, json_t *gone)
 {
 	const char *key = NULL;
 	const json_t *entry = NULL;
@@ -103,7 +102,7 @@ static void tell_ended(struct managed_pool *mp, const struct diagnosis_context *
 		const char *server = out_string(entry, "server");
 		if (json_object_get(entry, "is_told") == NULL || lacks_primary(scene, server) ||
 		    pool_state_ejection(&mp->state, server) != NULL ||
-		    (*server != '\0' && fault_list_find(faults, server) != NULL))
+		    (*server != '\0' && pool_faults_find(faults, server) != NULL))
 			continue;
 		char *why = xasprintf("no host reports the fault `%.*s` any more",
 				      (int)strcspn(key, " "), key);
@@ -115,21 +114,16 @@ static void tell_ended(struct managed_pool *mp, const struct diagnosis_context *
 
 /* Announce a collapse of the hit rate, and its end. During a collapse, add the entry "hits" to the
  * pool's present faults, `now`. That entry has no "is_told", so tell_ended() ignores it. */
-static void tell_hits(struct managed_pool *mp, const json_t *reports, const json_t *before,
+static void tell_hits(struct managed_pool *mp, const char *sentence, const json_t *before,
 		      json_t *now)
 {
 	const bool was_told = json_object_get(before, "hits") != NULL;
-	json_t *sentence = NULL;
-	for (size_t i = 0; sentence == NULL && i < json_array_size(reports); i++)
-		sentence = fault_hits_sentence(json_array_get(reports, i));
 	if (sentence != NULL) json_object_set_new(now, "hits", json_object());
 	if (sentence != NULL && !was_told)
-		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_HITS_COLLAPSED),
-				      json_string_value(sentence));
+		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_HITS_COLLAPSED), sentence);
 	if (sentence == NULL && was_told)
 		managed_pool_announce(mp, agent_event_name(AGENT_EVENT_COLLAPSE_ENDED),
 				      "no host reports a drop in the hit rate any more");
-	json_decref(sentence);
 }
 
 static void check_pool(struct fault_log *l, struct managed_pool *mp, json_t *known_out)
@@ -144,18 +138,25 @@ static void check_pool(struct fault_log *l, struct managed_pool *mp, json_t *kno
 		if (before != NULL && mp->has_spec) json_object_set(known_out, mp->name, before);
 		return;
 	}
-	json_t *faults = json_array(), *replicated = replicas_reports(mp);
-	const struct diagnosis_context scene = managed_pool_scene(mp, replicated);
-	json_array_foreach (reports, i, report)
-		pool_faults_of_host(&scene, &mp->state, out_string(report, "agent"), report,
-				    faults);
+	struct arena a = { 0 };
+	struct pool_faults faults = { 0 };
+	const char *low_hits = NULL;
+	const struct diagnosis_context scene =
+	    managed_pool_scene(mp, shard_statuses_read(&a, arena_hold(&a, replicas_reports(mp))));
+	json_array_foreach (reports, i, report) {
+		struct fault_report own = { 0 };
+		READ_AS(fault_report, &a, report, &own);
+		pool_faults_of_host(&a, &scene, &mp->state, out_string(report, "agent"), &own,
+				    &faults);
+		if (low_hits == NULL && own.symptoms.hit_collapse != NULL)
+			low_hits = hit_collapse_sentence(&a, own.symptoms.hit_collapse);
+	}
 	json_t *now = tell_new(mp, &scene, faults, before);
 	tell_ended(mp, &scene, faults, before);
-	tell_hits(mp, reports, before, now);
+	tell_hits(mp, low_hits, before, now);
 	if (json_object_size(now) > 0) json_object_set(known_out, mp->name, now);
 	json_decref(now);
-	json_decref(replicated);
-	json_decref(faults);
+	arena_fini(&a);
 }
 
 void fault_log_update(struct fault_log *l, struct coordination *c)

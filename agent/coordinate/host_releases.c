@@ -12,9 +12,12 @@ static void read_host(struct host_releases *h, struct mirror *m, const char *age
 	    json_integer_value(json_object_get(h->upgraded, agent)) == n->stat.mzxid)
 		return;
 	struct older_host own = { 0 };
-	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
-	older_host_check(&own, agent, doc);
-	json_decref(doc);
+	struct arena a = { 0 };
+	struct host_status host =
+	    host_status_read(&a, arena_hold(&a, json_loadb(n->data.p, n->data.n, 0, NULL)));
+	host.agent = agent;
+	older_host_check(&own, &host);
+	arena_fini(&a);
 	if (own.kind > found->kind) *found = own;
 	if (own.kind == OLDER_HOST_NONE)
 		json_object_set_new(h->upgraded, agent, json_integer(n->stat.mzxid));

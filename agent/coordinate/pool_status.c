@@ -18,7 +18,7 @@ enum {
 	STATUS_US = 500000,   /* in a transition the status is not written more often  */
 };
 
-void status_forget(struct pool_status *s)
+void status_forget(struct status_node *s)
 {
 	free(s->text);
 	s->text = NULL;
@@ -39,7 +39,7 @@ static void status_on_written(void *ctx, enum store_rc rc, const struct store_st
 static void status_write(struct managed_pool *mp, json_t *doc)
 {
 	char path[STORE_PATH_MAX];
-	struct pool_status *s = mp->status;
+	struct status_node *s = mp->status;
 	char *text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
 	pool_path(path, mp->name, "status");
 	const struct mirror_node *node = mirror_data(mp->c->mirror, path);

@@ -12,7 +12,7 @@
 #include "agent/notify/agent_metrics.h"
 
 /* pools/P/status as we wrote it last. */
-struct pool_status {
+struct status_node {
 	char *text; /* without its time; NULL: not written, or not known */
 	uint64_t written_us;
 	bool writing;
@@ -20,7 +20,7 @@ struct pool_status {
 };
 
 /* The next pool_report() writes the node, even if nothing has changed. */
-void status_forget(struct pool_status *s);
+void status_forget(struct status_node *s);
 /* Writes the status of the pool, if it has changed. */
 void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 		 const struct barrier_result *b);

@@ -14,7 +14,7 @@
 #include "agent/ctl/other_zookeepers.h"
 #include "agent/store/file_tree.h"
 #include "agent/view/out.h"
-#include "agent/view/status_json.h"
+#include "agent/view/tree_status.h"
 #include "common/base/disk.h"
 #include "common/base/path_error.h"
 #include "common/model/pool/advice.h"
@@ -242,18 +242,19 @@ enum ctl_exit views_read(struct ctl *c, const char *pool, unsigned parts, struct
 	return rc == STORE_NO_NODE ? say_no_pool(pool) : ctl_exit_of(rc, pool ? pool : "pools");
 }
 
-enum ctl_exit agents_read(struct ctl *c, int64_t wanted, json_t **out)
+enum ctl_exit agents_read(struct ctl *c, struct arena *a, int64_t wanted, struct host_statuses *out)
 {
-	return ctl_exit_of(hosts_read(c->client, wanted, out), "agents");
+	return ctl_exit_of(hosts_read(c->client, a, wanted, out), "agents");
 }
 
-enum ctl_exit report_read(struct ctl *c, const char *pool, enum client_watch watch, json_t **out)
+enum ctl_exit report_read(struct ctl *c, const char *pool, enum client_watch watch,
+			  struct fleet_status *out)
 {
-	*out = NULL;
+	*out = (struct fleet_status){ 0 };
 	enum ctl_exit e = ctl_open(c);
 	if (e != CTL_OK) return e;
 	if (pool != NULL && !view_name_ok(pool)) return CTL_REFUSED;
-	enum store_rc rc = report_make(c->client, pool, watch, out);
+	enum store_rc rc = tree_status_read(c->client, pool, watch, out);
 	return rc == STORE_NO_NODE ? say_no_pool(pool) : ctl_exit_of(rc, pool ? pool : "pools");
 }
 

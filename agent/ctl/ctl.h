@@ -89,9 +89,11 @@ enum ctl_exit ctl_exit_of(enum store_rc rc, const char *path);
 enum ctl_exit views_read(struct ctl *c, const char *pool, unsigned parts, struct pool_views *out);
 /* Can a pool have this name? Says why not. */
 bool view_name_ok(const char *pool);
-/* As hosts_read() and report_make(), and says what is wrong. */
-enum ctl_exit agents_read(struct ctl *c, int64_t wanted, json_t **out);
-enum ctl_exit report_read(struct ctl *c, const char *pool, enum client_watch watch, json_t **out);
+/* As hosts_read() and tree_status_read(), and says what is wrong. */
+enum ctl_exit agents_read(struct ctl *c, struct arena *a, int64_t wanted,
+			  struct host_statuses *out);
+enum ctl_exit report_read(struct ctl *c, const char *pool, enum client_watch watch,
+			  struct fleet_status *out);
 
 /* Print "twinringctl: ..." on stderr, without control characters. */
 void ctl_say(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -37,7 +37,8 @@ static json_t *read_traffic(const struct local_question *q, enum local_rates rat
 }
 
 enum ctl_exit local_status_read(struct ctl *c, const char *socket, const char *pool,
-				enum local_rates rates, json_t **out)
+				enum local_rates rates, struct fleet_status *out,
+				struct server_lists *lists_out)
 {
 	struct client_names paths = { 0 };
 	struct err_at why = { 0 };
@@ -47,17 +48,19 @@ enum ctl_exit local_status_read(struct ctl *c, const char *socket, const char *p
 	} else {
 		proxies_find(c->run_dir, &paths);
 	}
-	struct local_question q = { &paths, pool, NULL, c->timeout_ms };
+	struct local_question q = { .paths = &paths, .pool = pool, .timeout_ms = c->timeout_ms };
 	json_t *traffic = read_traffic(&q, rates, &why);
 	q.traffic = traffic;
-	*out = traffic != NULL ? local_report(&q) : NULL;
+	const bool has_answers = traffic != NULL;
+	*out = (struct fleet_status){ 0 };
+	*lists_out = has_answers ? local_report(&q, out) : (struct server_lists){ 0 };
 	json_decref(traffic);
 	client_names_fini(&paths);
-	if (*out == NULL) {
+	if (!has_answers) {
 		ctl_say("%s: %s", why.where, why.why);
 		return CTL_AWAY;
 	}
-	if (pool == NULL || json_array_size(json_object_get(*out, "pools")) > 0) return CTL_OK;
+	if (pool == NULL || out->pools.count > 0) return CTL_OK;
 	ctl_say("no proxy here has a pool '%s'", pool);
 	return CTL_REFUSED;
 }

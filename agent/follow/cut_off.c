@@ -7,9 +7,9 @@
 #include "agent/health/witness.h"
 #include "agent/store/chain.h"
 #include "agent/view/out.h"
-#include "agent/view/pool_faults.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/status/host_status.h"
 
 enum {
 	/* A proxy sends its "health" event at least every two seconds. */
@@ -132,11 +132,11 @@ static enum finding host_uses(struct cut_off *c, const char *agent, const char *
 	snprintf(path, sizeof(path), "agents/%.255s", agent);
 	const struct mirror_node *node = mirror_data(c->mirror, path);
 	if (node->state == MIRROR_PENDING) return FINDING_UNREAD;
-	json_t *doc = json_loadb(node->data.p, node->data.n, 0, NULL);
-	const json_t *exports = json_object_get(doc, "exports");
-	const bool uses = pool_host_may_use(doc, pool, is_behind_routes) ||
-			  json_object_get(exports, pool) || json_object_get(exports, "*");
-	json_decref(doc);
+	struct arena a = { 0 };
+	const struct host_status host =
+	    host_status_read(&a, arena_hold(&a, json_loadb(node->data.p, node->data.n, 0, NULL)));
+	const bool uses = host_may_use(&host, pool, is_behind_routes) || host_exports(&host, pool);
+	arena_fini(&a);
 	return uses ? FINDING_YES : FINDING_NO;
 }
 

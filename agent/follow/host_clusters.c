@@ -3,7 +3,7 @@
 #include <stdbool.h>
 
 #include "agent/follow/proxy_reports.h"
-#include "common/model/usage/cluster_report.h"
+#include "common/model/status/cluster_report.h"
 
 enum {
 	SLOTS_PAUSE_US = 5000000,

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "agent/view/fault_list.h"
 #include "agent/view/out.h"
+#include "common/model/pool/fault_report.h"
 
 enum {
 	FORGET_US = 5000000,

@@ -12,6 +12,7 @@
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/pool/server_index.h"
 #include "common/proto/redis/redis_replies.h"
 
 /* Why keys cannot be moved from one ring to the other while both are in use; NULL: they can. */
@@ -335,104 +336,6 @@ void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *coun
 	free(servers);
 }
 
-/* Servers of one pool by name. */
-struct by_name {
-	const struct server_spec **sorted;
-	uint32_t count;
-};
-
-static int by_name_cmp(const void *a, const void *b)
-{
-	const struct server_spec *x = *(const struct server_spec *const *)a;
-	const struct server_spec *y = *(const struct server_spec *const *)b;
-	return strcmp(x->ring_name, y->ring_name);
-}
-
-static struct by_name by_name_of(const struct pool_spec *p)
-{
-	struct by_name b = { xcalloc(p->server_count + 1, sizeof(*b.sorted)), p->server_count };
-	for (uint32_t i = 0; i < p->server_count; i++) b.sorted[i] = &p->servers[i];
-	qsort(b.sorted, b.count, sizeof(*b.sorted), by_name_cmp);
-	return b;
-}
-
-static const struct server_spec *by_name_find(const struct by_name *b, const char *name)
-{
-	struct server_spec key = { .ring_name = (char *)(uintptr_t)name };
-	const struct server_spec *p = &key;
-	const struct server_spec **found =
-	    bsearch(&p, b->sorted, b->count, sizeof(*b->sorted), by_name_cmp);
-	return found != NULL ? *found : NULL;
-}
-
-/* --- servers ------------------------------------------------------------------------------- */
-
-/* "10.0.1.1:6379 a, 10.0.2.1:6379", from the copy `first` on. */
-static json_t *copies_json(const struct server_spec *s, uint32_t first)
-{
-	struct scratch text = { 0 };
-	for (uint32_t i = first; i < server_instance_count(s); i++) {
-		const struct replica_spec copy = server_instance_at(s, i);
-		if (i > first) scratch_printf(&text, ", ");
-		replica_spec_print(&copy, &text);
-	}
-	json_t *out = json_stringn(text.p, text.n);
-	scratch_fini(&text);
-	return out;
-}
-
-static json_t *server_json(const struct server_spec *s)
-{
-	return json_pack("{s:s, s:o, s:i, s:o*}", "server", s->ring_name, "address",
-			 address_json(s), "weight", (int)s->weight, "replicas",
-			 s->replicas.count > 0 ? copies_json(s, 1) : NULL);
-}
-
-static void compare_copies(const struct server_spec *from, const struct server_spec *to,
-			   json_t *out)
-{
-	if (server_instances_equal(from, to)) return;
-	if (json_object_get(out, "copies") == NULL)
-		json_object_set_new(out, "copies", json_array());
-	json_array_append_new(json_object_get(out, "copies"),
-			      json_pack("{s:s, s:o, s:o}", "server", to->ring_name, "from",
-					copies_json(from, 0), "to", copies_json(to, 0)));
-}
-
-static void compare_server(const struct server_spec *from, const struct server_spec *to,
-			   json_t *out)
-{
-	if (from->weight != to->weight)
-		json_array_append_new(json_object_get(out, "reweighted"),
-				      json_pack("{s:s, s:i, s:i}", "server", to->ring_name, "from",
-						(int)from->weight, "to", (int)to->weight));
-	if (servers_share_address(from, to)) compare_copies(from, to, out);
-	else
-		json_array_append_new(json_object_get(out, "moved"),
-				      json_pack("{s:s, s:o, s:o}", "server", to->ring_name, "from",
-						address_json(from), "to", address_json(to)));
-}
-
-json_t *compare_servers(const struct pool_spec *from, const struct pool_spec *to)
-{
-	json_t *out =
-	    json_pack("{s:[], s:[], s:[], s:[]}", "added", "removed", "reweighted", "moved");
-	struct by_name old = by_name_of(from), new = by_name_of(to);
-	for (uint32_t i = 0; i < to->server_count; i++) {
-		const struct server_spec *s = &to->servers[i];
-		const struct server_spec *before = by_name_find(&old, s->ring_name);
-		if (before != NULL) compare_server(before, s, out);
-		else json_array_append_new(json_object_get(out, "added"), server_json(s));
-	}
-	for (uint32_t i = 0; i < from->server_count; i++)
-		if (by_name_find(&new, from->servers[i].ring_name) == NULL)
-			json_array_append_new(json_object_get(out, "removed"),
-					      server_json(&from->servers[i]));
-	free(old.sorted);
-	free(new.sorted);
-	return out;
-}
-
 /* --- options ------------------------------------------------------------------------------- */
 
 static void hide_password(json_t *auth, const char *password, const char *other)
@@ -540,9 +443,11 @@ static json_t *spread_json(const struct pool_spec *from, const struct pool_spec 
 			   const struct shares *s)
 {
 	json_t *out = json_array();
-	struct by_name old = by_name_of(from), new = by_name_of(to);
+	struct arena a = { 0 };
+	const struct server_index old = server_index_of(&a, from), new = server_index_of(&a, to);
 	for (uint32_t i = 0; i < to->server_count; i++) {
-		const struct server_spec *before = by_name_find(&old, to->servers[i].ring_name);
+		const struct server_spec *before =
+		    server_index_find(&old, to->servers[i].ring_name);
 		uint32_t had = before != NULL ? s->from[before - from->servers] : 0;
 		json_array_append_new(out, json_pack("{s:s, s:o, s:o}", "server",
 						     to->servers[i].ring_name, "from",
@@ -550,13 +455,12 @@ static json_t *spread_json(const struct pool_spec *from, const struct pool_spec 
 						     json_real(ring_sample_percent(s->to[i]))));
 	}
 	for (uint32_t i = 0; i < from->server_count; i++)
-		if (by_name_find(&new, from->servers[i].ring_name) == NULL)
+		if (server_index_find(&new, from->servers[i].ring_name) == NULL)
 			json_array_append_new(
 			    out, json_pack("{s:s, s:o, s:o}", "server", from->servers[i].ring_name,
 					   "from", json_real(ring_sample_percent(s->from[i])), "to",
 					   json_real(ring_sample_percent(0))));
-	free(old.sorted);
-	free(new.sorted);
+	arena_fini(&a);
 	return out;
 }
 
@@ -584,7 +488,9 @@ static json_t *compare_keys(const struct pool_spec *from, const struct pool_spec
 json_t *compare_pools(const struct pool_spec *from, const struct pool_spec *to)
 {
 	struct pool_spec none = { 0 };
-	json_t *out = compare_servers(from != NULL ? from : &none, to);
+	struct arena a = { 0 };
+	json_t *out = JSON_OF(server_diff, server_diff_of(&a, from != NULL ? from : &none, to));
+	arena_fini(&a);
 	json_object_set_new(out, "options", json_object());
 	if (from != NULL) compare_options(from, to, out);
 	json_object_set_new(out, "keys", from != NULL ? compare_keys(from, to) : json_null());
@@ -593,35 +499,27 @@ json_t *compare_pools(const struct pool_spec *from, const struct pool_spec *to)
 
 bool compare_differs(const json_t *comparison)
 {
-	static const char *const lists[] = { "added", "removed", "reweighted", "moved", "copies" };
-	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
-		if (json_array_size(json_object_get(comparison, lists[i])) > 0) return true;
-	return json_object_size(json_object_get(comparison, "options")) > 0;
+	struct arena a = { 0 };
+	struct server_diff servers = { 0 };
+	READ_AS(server_diff, &a, comparison, &servers);
+	const bool is_empty = server_diff_is_empty(&servers);
+	arena_fini(&a);
+	return !is_empty || json_object_size(json_object_get(comparison, "options")) > 0;
 }
 
 /* --- for people ---------------------------------------------------------------------------- */
 
-static void print_servers(const json_t *diff)
+static void print_servers(const json_t *comparison)
 {
-	size_t i;
-	json_t *s;
-	json_array_foreach (json_object_get(diff, "added"), i, s)
-		out_line(
-		    "+ %s %s weight %lld%s%s", out_string(s, "server"), out_string(s, "address"),
-		    (long long)json_integer_value(json_object_get(s, "weight")),
-		    json_object_get(s, "replicas") ? " replicas " : "", out_string(s, "replicas"));
-	json_array_foreach (json_object_get(diff, "removed"), i, s)
-		out_line("- %s %s", out_string(s, "server"), out_string(s, "address"));
-	json_array_foreach (json_object_get(diff, "reweighted"), i, s)
-		out_line("~ %s weight %lld -> %lld", out_string(s, "server"),
-			 (long long)json_integer_value(json_object_get(s, "from")),
-			 (long long)json_integer_value(json_object_get(s, "to")));
-	json_array_foreach (json_object_get(diff, "moved"), i, s)
-		out_line("~ %s %s -> %s", out_string(s, "server"), out_string(s, "from"),
-			 out_string(s, "to"));
-	json_array_foreach (json_object_get(diff, "copies"), i, s)
-		out_line("~ %s copies %s -> %s", out_string(s, "server"), out_string(s, "from"),
-			 out_string(s, "to"));
+	struct arena a = { 0 };
+	struct server_diff diff = { 0 };
+	READ_AS(server_diff, &a, comparison, &diff);
+	array_each (s, diff.added)
+		out_line("+ %s %s weight %lld%s%s", s->server, s->address, (long long)s->weight,
+			 text_is_set(s->replicas) ? " replicas " : "", s->replicas);
+	const struct texts lines = server_diff_other_lines(&a, &diff);
+	array_each (line, lines) out_line("%s", *line);
+	arena_fini(&a);
 }
 
 static void print_options(const json_t *diff)

@@ -70,9 +70,6 @@ void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *coun
 
 /* --- differences between two pools: servers, options, keys --------------------------------- */
 
-/* The members of compare_pools() about servers, which take no time. */
-json_t *compare_servers(const struct pool_spec *from, const struct pool_spec *to);
-
 /* {"added": [SERVER], "removed": [SERVER], "reweighted": [{"server", "from", "to"}], "moved":
  * [{"server", "from", "to"}], "options": {KEY: {"from", "to"}}, "keys": {"sampled": N, "moved": M,
  * "percent": P, "spread": [{"server", "from", "to"}]}}: a new reference. `from` may be NULL: every

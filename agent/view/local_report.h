@@ -5,15 +5,15 @@
  * proxies have no agent, or if the tree is unreachable.
  *
  * Threads:   one; calls block.
- * Ownership: the document is a new reference.
+ * Ownership: the caller ends the status with fleet_status_fini(). The lists are in its arena.
  * Errors:    a proxy that does not answer is left out.
  */
 #ifndef TWINRING_AGENT_VIEW_LOCAL_REPORT_H
 #define TWINRING_AGENT_VIEW_LOCAL_REPORT_H
 
-#include <jansson.h>
-
 #include "agent/store/store_client.h"
+#include "common/model/status/fleet_status.h"
+#include "common/model/status/server_list.h"
 
 struct local_question {
 	const struct client_names *paths; /* the paths of the proxies' control sockets */
@@ -21,16 +21,11 @@ struct local_question {
 	/* the proxies' traffic figures; ctlmsg.h has the format */
 	const json_t *traffic;
 	uint32_t timeout_ms;
+	const char *store_problem; /* see struct fleet_status; it is borrowed, and may be NULL */
 };
 
-/* Returns a document with these members:
- * - "local_proxies": how many proxies have answered.
- * - "pools": in the format of status_json.h, so that status_text.h can print the document. It has
- *   only the facts that proxies know.
- * - "servers": one list for each pool, in the order of "pools". Each list has the format of
- *   servers_json().
- *
- * If several proxies serve a pool, the pool's configuration is taken from the first one. */
-json_t *local_report(const struct local_question *q);
+/* Fills and judges *out, and returns the servers of each of its pools. If several proxies serve a
+ * pool, the pool's configuration is taken from the first one. */
+struct server_lists local_report(const struct local_question *q, struct fleet_status *out);
 
 #endif

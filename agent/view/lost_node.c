@@ -1,10 +1,8 @@
 #include "agent/view/lost_node.h"
 
-#include "agent/view/out.h"
 #include "common/base/clock.h"
 #include "common/base/kubernetes.h"
 #include "common/model/pool/advice.h"
-#include "common/model/pool/fault.h"
 
 enum { LONG_MS = 30000 }; /* a pod that merely restarts is usually back within this time */
 
@@ -17,54 +15,41 @@ static bool is_long_ago(json_int_t since_ms)
  * NULL. A server that replies with an error does not count, because its Kubernetes node must be
  * alive. */
 
-static const char *silent_copy(const json_t *pool)
+static const char *silent_instance(const struct pool_status *p)
 {
-	const char *server = NULL;
-	const json_t *report = NULL, *copy = NULL;
-	size_t i = 0;
-	json_object_foreach (json_object_get(pool, "replicated"), server, report)
-		json_array_foreach (json_object_get(report, "copies"), i, copy)
-			if (is_long_ago(out_integer(copy, "failing_since")) &&
-			    fault_quoted_in(out_string(copy, "problem")) == FAULT_NONE)
-				return out_string(copy, "address");
+	array_each (shard, p->shards)
+		array_each (i, shard->instances)
+			if (is_long_ago(i->failing_since_ms) &&
+			    fault_quoted_in(i->problem) == FAULT_NONE)
+				return i->address;
 	return NULL;
 }
 
-static const char *silent_server(const json_t *pool)
+static const char *silent_server(const struct pool_status *p)
 {
-	const json_t *fault = NULL;
-	size_t i = 0;
-	json_array_foreach (json_object_get(pool, "faults"), i, fault) {
-		const enum fault f = fault_by_name(out_string(fault, "error"));
-		if ((f == FAULT_UNREACHABLE || f == FAULT_TIMEOUT) &&
-		    is_long_ago(out_integer(fault, "since")))
-			return out_string(fault,
-					  *out_string(fault, "copy") != '\0' ? "copy" : "address");
+	array_each (fault, p->faults) {
+		const enum fault f = fault_by_name(fault->error);
+		if ((f == FAULT_UNREACHABLE || f == FAULT_TIMEOUT) && is_long_ago(fault->since_ms))
+			return text_or(fault->instance, fault->address);
 	}
 	return NULL;
 }
 
-static const char *ejected_server(const json_t *pool)
+static const char *silent_ejected_server(const struct pool_status *p)
 {
-	const json_t *e = NULL;
-	size_t i = 0;
-	json_array_foreach (json_object_get(pool, "ejected"), i, e)
-		if (is_long_ago(out_integer(e, "since")) &&
-		    !json_is_true(json_object_get(e, "by_hand")) &&
-		    !json_is_true(json_object_get(e, "returning")) &&
-		    !json_is_true(json_object_get(e, "quarantined")) &&
-		    fault_of_probe(out_string(e, "why")) == FAULT_NONE)
-			return out_string(e, "address");
+	array_each (e, p->ejected)
+		if (is_long_ago(e->since_ms) && !e->by_hand && !e->returning && !e->quarantined &&
+		    fault_of_probe(e->why) == FAULT_NONE)
+			return e->address;
 	return NULL;
 }
 
-void lost_node_warn(json_t *pool)
+void lost_node_warn(struct arena *a, struct pool_status *p)
 {
-	if (!json_is_true(json_object_get(pool, "is_storage")) || !kubernetes_is_in_pod()) return;
-	const char *address = silent_copy(pool);
-	if (address == NULL) address = silent_server(pool);
-	if (address == NULL) address = ejected_server(pool);
+	if (!p->tree.is_storage || !kubernetes_is_in_pod()) return;
+	const char *address = silent_instance(p);
+	if (address == NULL) address = silent_server(p);
+	if (address == NULL) address = silent_ejected_server(p);
 	if (address != NULL)
-		json_array_append_new(json_object_get(pool, "warnings"),
-				      json_string(ADVISE(TAINT_NODE, .address = address)));
+		texts_printf(a, &p->warnings, "%s", ADVISE(TAINT_NODE, .address = address));
 }

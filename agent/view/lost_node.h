@@ -4,16 +4,16 @@
  * has terminated. A node that is gone never sends that report, so the pod is not replaced.
  *
  * Threads:   any.
- * Ownership: the document is borrowed.
+ * Ownership: the warning is in the arena.
  * Errors:    none.
  */
 #ifndef TWINRING_AGENT_VIEW_LOST_NODE_H
 #define TWINRING_AGENT_VIEW_LOST_NODE_H
 
-#include <jansson.h>
+#include "common/model/status/pool_status.h"
 
-/* If this process runs in a pod, add at most one entry to the "warnings" of `pool`. `pool` is one
- * pool of a status document (status_json.h), and must already have its faults. */
-void lost_node_warn(json_t *pool);
+/* If this process runs in a pod, add at most one warning to `p`, which must already have its
+ * faults. */
+void lost_node_warn(struct arena *a, struct pool_status *p);
 
 #endif

@@ -3,49 +3,44 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/view/out.h"
 #include "agent/view/view.h"
 
 static bool is_older(const char *release)
 {
-	return release != NULL && strverscmp(release, OLDER_HOST_NEEDS) < 0;
+	return text_is_set(release) && strverscmp(release, OLDER_HOST_NEEDS) < 0;
 }
 
-static void check_proxy(struct older_host *found, const char *agent, const json_t *proxy)
+static void check_proxy(struct older_host *found, const char *agent,
+			const struct registered_proxy *p)
 {
-	const char *name = json_string_value(json_object_get(proxy, "name"));
-	const char *release = json_string_value(json_object_get(proxy, "release"));
-	const enum older_host_kind kind = release != NULL ? OLDER_HOST_FOUND : OLDER_HOST_MAYBE;
-	if (name == NULL || (release != NULL && !is_older(release)) || kind <= found->kind) return;
+	const bool is_known = text_is_set(p->release);
+	const enum older_host_kind kind = is_known ? OLDER_HOST_FOUND : OLDER_HOST_MAYBE;
+	if (!text_is_set(p->name) || (is_known && !is_older(p->release)) || kind <= found->kind)
+		return;
 	found->kind = kind;
-	snprintf(found->text, sizeof(found->text), "proxy %.30s of agent %.40s runs %.20s", name,
-		 agent, release != NULL ? release : "an unknown release");
+	snprintf(found->text, sizeof(found->text), "proxy %.30s of agent %.40s runs %.20s", p->name,
+		 agent, text_or(p->release, "an unknown release"));
 }
 
-void older_host_check(struct older_host *found, const char *agent, const json_t *registration)
+void older_host_check(struct older_host *found, const struct host_status *host)
 {
-	if (found->kind == OLDER_HOST_FOUND) return;
-	const char *release = json_string_value(json_object_get(registration, "version"));
-	const json_t *proxies = json_object_get(registration, "proxies");
-	if (is_older(release)) {
+	if (found->kind == OLDER_HOST_FOUND || !text_is_set(host->version)) return;
+	if (is_older(host->version)) {
 		found->kind = OLDER_HOST_FOUND;
-		snprintf(found->text, sizeof(found->text), "agent %.40s runs %.20s", agent,
-			 release);
+		snprintf(found->text, sizeof(found->text), "agent %.40s runs %.20s", host->agent,
+			 host->version);
 	}
-	for (size_t i = 0; release != NULL && i < json_array_size(proxies); i++)
-		check_proxy(found, agent, json_array_get(proxies, i));
+	array_each (p, host->proxies) check_proxy(found, host->agent, p);
 }
 
 enum store_rc older_host_read(struct store_client *c, struct older_host *found_out)
 {
-	json_t *hosts = NULL;
-	const enum store_rc rc = hosts_read(c, 0, &hosts);
+	struct arena a = { 0 };
+	struct host_statuses hosts = { 0 };
+	const enum store_rc rc = hosts_read(c, &a, 0, &hosts);
 	*found_out = (struct older_host){ 0 };
-	for (size_t i = 0; i < json_array_size(hosts); i++) {
-		const json_t *host = json_array_get(hosts, i);
-		older_host_check(found_out, out_string(host, "agent"), host);
-	}
-	json_decref(hosts);
+	array_each (host, hosts) older_host_check(found_out, host);
+	arena_fini(&a);
 	return rc;
 }
 

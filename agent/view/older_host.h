@@ -13,6 +13,7 @@
 #include "agent/store/store_client.h"
 #include "common/base/err.h"
 #include "common/model/pool/spec.h"
+#include "common/model/status/host_status.h"
 
 /* The oldest release that has all features and defaults of this one. */
 #define OLDER_HOST_NEEDS "0.7.0"
@@ -29,7 +30,7 @@ struct older_host {
 };
 
 /* Check one more host. *found keeps the first program of the highest kind. */
-void older_host_check(struct older_host *found, const char *agent, const json_t *registration);
+void older_host_check(struct older_host *found, const struct host_status *host);
 /* Check all hosts of the tree. This blocks. */
 enum store_rc older_host_read(struct store_client *c, struct older_host *found_out);
 

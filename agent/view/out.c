@@ -48,7 +48,7 @@ unsigned out_width(const char *text)
 	return n;
 }
 
-void out_part(enum out_color color, const char *format, ...)
+void out_part(enum verdict_color color, const char *format, ...)
 {
 	static const char *const codes[] = { [COLOR_NONE] = "",
 					     [COLOR_GREEN] = "\033[32m",
@@ -170,6 +170,12 @@ void table_printf(struct table *t, const char *format, ...)
 	va_end(ap);
 	table_text(t, text);
 	free(text);
+}
+
+void table_integer(struct table *t, struct maybe_integer n)
+{
+	if (n.is_known) table_printf(t, "%lld", (long long)n.value);
+	else table_text(t, NULL);
 }
 
 void table_json(struct table *t, const json_t *value)

@@ -14,6 +14,7 @@
 
 #include "common/base/scratch.h"
 #include "common/model/config.h"
+#include "common/model/status/verdict.h"
 
 enum { TABLE_COLUMNS_MAX = 11 };
 
@@ -31,15 +32,15 @@ void table_text(struct table *t, const char *text);
 void table_printf(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A string or a number, or "-". */
 void table_json(struct table *t, const json_t *value);
+void table_integer(struct table *t, struct maybe_integer n);
 /* Print and free the table. Without rows, print `none` instead. */
 void table_print(struct table *t, const char *none);
-
-enum out_color { COLOR_NONE, COLOR_GREEN, COLOR_YELLOW, COLOR_RED };
 
 /* Is stdout a terminal on which lines can be drawn again? */
 bool out_is_terminal(void);
 /* Part of a line on stdout, in this colour on a terminal. NO_COLOR in the environment: without. */
-void out_part(enum out_color color, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void out_part(enum verdict_color color, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* How many characters a text has, as far as UTF-8 tells. */
 unsigned out_width(const char *text);
 /* A line on stdout. */

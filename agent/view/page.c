@@ -11,9 +11,7 @@
 #include "agent/view/local_report.h"
 #include "agent/view/local_usage.h"
 #include "agent/view/out.h"
-#include "agent/view/server_list.h"
-#include "agent/view/status_json.h"
-#include "agent/view/status_text.h"
+#include "agent/view/tree_status.h"
 #include "common/base/clock.h"
 #include "common/base/crash.h"
 #include "common/base/memory.h"
@@ -54,7 +52,7 @@ struct reader {
 	json_t *last;		    /* the newest document that is whole; or NULL */
 	json_t *stats;		    /* of the proxies, at stats_us */
 	uint64_t stats_us;
-	json_t *shares; /* see servers_json() */
+	struct share_cache shares;
 	struct fleet_usage fleet;
 };
 
@@ -77,90 +75,68 @@ static json_t *begin_document(const struct page_source *s)
 			 TWINRING_VERSION, "at_ms", (json_int_t)(clock_wall_us() / 1000));
 }
 
-/* Or a page that stays open would keep the shares of removed pools. */
-static void keep_shares_of(struct reader *r, const struct pool_views *views)
+static void add_status(json_t *doc, const struct fleet_status *status, struct server_lists lists)
 {
-	json_t *kept = json_object();
-	for (uint32_t i = 0; i < views->count; i++) {
-		json_t *shares = json_object_get(r->shares, views->items[i].name);
-		if (shares) json_object_set(kept, views->items[i].name, shares);
-	}
-	json_decref(r->shares);
-	r->shares = kept;
+	json_object_set_new(doc, "words", fleet_status_words(status));
+	json_object_set_new(doc, "status", JSON_OF(fleet_status, status));
+	json_object_set_new(doc, "servers", server_lists_json(lists));
 }
 
 /* A new reference; NULL: the store does not answer. */
 static json_t *read_all(struct reader *r, const json_t *traffic)
 {
-	json_t *report = NULL, *servers = json_array(), *log = NULL;
-	json_t *doc = begin_document(r->source);
+	json_t *doc = NULL, *log = NULL;
+	struct fleet_status status = { 0 };
 	struct pool_views views;
 	enum store_rc rc = pools_read(r->store, NULL, REPORT_PARTS, &views);
-	if (rc == STORE_OK) rc = report_of(r->store, &views, &report);
+	if (rc == STORE_OK) rc = tree_status_of(r->store, &views, &status);
 	if (rc == STORE_OK) rc = decisions_read(r->store, LOG_ENTRIES, &log);
 	for (size_t i = 0; i < json_array_size(log); i++) decision_add_text(json_array_get(log, i));
-	for (uint32_t i = 0; rc == STORE_OK && i < views.count; i++) {
-		const json_t *pool = json_array_get(json_object_get(report, "pools"), i);
-		json_array_append_new(servers,
-				      servers_json(&views.items[i], traffic, pool, r->shares));
-	}
 	if (rc == STORE_OK) {
-		keep_shares_of(r, &views);
-		json_object_set_new(doc, "words", report_words(report));
-		json_object_set(doc, "status", report);
-		json_object_set(doc, "servers", servers);
+		doc = begin_document(r->source);
+		add_status(doc, &status, tree_status_servers(&status, &views, traffic, &r->shares));
 		json_object_set(doc, "log", log);
 	}
 	views_fini(&views);
-	json_decref(report);
-	json_decref(servers);
+	fleet_status_fini(&status);
 	json_decref(log);
-	if (rc == STORE_OK) return doc;
-	json_decref(doc);
-	return NULL;
-}
-
-/* The pools that this host's proxies serve now. If there are none, those of the last document. */
-static json_t *read_local(const struct reader *r, const json_t *traffic)
-{
-	struct client_names paths;
-	proxies_find(r->source->run_dir, &paths);
-	json_t *report =
-	    local_report(&(struct local_question){ &paths, NULL, traffic, TIMEOUT_MS });
-	const bool has_pools = json_array_size(json_object_get(report, "pools")) > 0;
-	json_t *doc = r->last && !has_pools ? json_deep_copy(r->last) : begin_document(r->source);
-	if (has_pools || !r->last) {
-		json_object_set_new(doc, "words", report_words(report));
-		json_object_set(doc, "servers", json_object_get(report, "servers"));
-		json_object_del(report, "servers");
-		json_object_set(doc, "status", report);
-	}
-	if (has_pools && r->last) json_object_set(doc, "log", json_object_get(r->last, "log"));
-	/* Old figures must not hide what is wrong now. */
-	if (!has_pools) json_object_del(json_object_get(doc, "words"), "rank");
-	json_decref(report);
-	client_names_fini(&paths);
 	return doc;
 }
 
-/* Only requests that fail are worse than a store that does not answer. */
+static char *store_problem(const struct reader *r)
+{
+	if (r->store && client_was_refused(r->store) && client_is_zookeeper(r->store))
+		return xasprintf("%s is closed, and this agent does not have its digest: set "
+				 "digest_file. Proxies keep the last good topology.",
+				 r->source->store);
+	return xasprintf("%s does not answer. Proxies keep the last good topology; changes wait. "
+			 "Bring it back.",
+			 r->source->store);
+}
+
+/* The pools that this host's proxies serve now. If there are none, those of the last document. */
 static json_t *without_store(const struct reader *r, const json_t *traffic)
 {
-	json_t *doc = read_local(r, traffic), *words = json_object_get(doc, "words");
-	json_t *text = r->store && client_was_refused(r->store) && client_is_zookeeper(r->store)
-			   ? json_sprintf("%s is closed, and this agent does not have its digest: "
-					  "set digest_file. Proxies keep the last good topology.",
-					  r->source->store)
-			   : json_sprintf("%s does not answer. Proxies keep the last good "
-					  "topology; changes wait. Bring it back.",
-					  r->source->store);
-	if (out_integer(words, "rank") >= RANK_CACHE_FAILS) {
-		json_array_append_new(json_object_get(words, "hosts"), text);
-		return doc;
+	struct client_names paths;
+	struct fleet_status status;
+	char *problem = store_problem(r);
+	proxies_find(r->source->run_dir, &paths);
+	const struct server_lists lists = local_report(
+	    &(struct local_question){ &paths, NULL, traffic, TIMEOUT_MS, problem }, &status);
+	json_t *doc = NULL;
+	if (lists.count > 0 || !r->last) {
+		doc = begin_document(r->source);
+		add_status(doc, &status, lists);
+		json_object_set(doc, "log", json_object_get(r->last, "log"));
+	} else {
+		json_t *words = fleet_status_words(&status);
+		doc = json_deep_copy(r->last);
+		json_object_del(words, "pools");
+		json_object_update_new(json_object_get(doc, "words"), words);
 	}
-	json_object_set_new(words, "word", json_string("NO STORE"));
-	json_object_set_new(words, "color", json_string("red"));
-	json_object_set_new(words, "text", text);
+	fleet_status_fini(&status);
+	client_names_fini(&paths);
+	free(problem);
 	return doc;
 }
 
@@ -279,7 +255,7 @@ static void *page_main(void *arg)
 {
 	struct page *p = arg;
 	crash_prepare_thread();
-	struct reader r = { .source = &p->source, .shares = json_object() };
+	struct reader r = { .source = &p->source };
 	do {
 		uint64_t began_us = clock_now_us();
 		publish_history_if_wanted(p);
@@ -298,7 +274,7 @@ static void *page_main(void *arg)
 	store_client_close(&r.store);
 	json_decref(r.last);
 	json_decref(r.stats);
-	json_decref(r.shares);
+	share_cache_fini(&r.shares);
 	end(p);
 	return NULL;
 }

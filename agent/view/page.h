@@ -28,7 +28,7 @@ struct page *page_new(const struct page_source *source);
 void page_free(struct page **p);
 
 /* The newest document, as JSON: {"from": "agent", "name", "version", "at_ms", "words":
- * report_words(), "status": report_make(), "servers": [servers_json()...], "log":
+ * fleet_status_words(), "status": a fleet_status, "servers": server_lists_json(), "log":
  * decisions_read(), "usage" and "findings": of this host}.
  * 202: nobody has looked for a while, and the first document is being made.
  * `page`: a struct page, as http_page_fn has it. */

@@ -1,19 +1,20 @@
 #include "agent/view/pool_gutter.h"
 
-#include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
-#include "common/model/usage/figure.h"
-#include "common/model/usage/gutter_report.h"
 
-static bool is_live(const json_t *agents, const char *name)
-{
-	const json_t *agent = NULL;
-	size_t i = 0;
-	json_array_foreach (agents, i, agent)
-		if (strcmp(out_string(agent, "agent"), name) == 0)
-			return json_is_true(json_object_get(agent, "live"));
-	return false;
-}
+/* clang-format off */
+#define SELF struct gutter_news
+static const struct schema gutter_news_schema = SCHEMA(
+	MEMBER(server),
+	MEMBER(host, .key = "agent"),
+	MEMBER(since_ms, .key = "since", .is_figure = true),
+	MEMBER(waiting_deletes, .key = "notes", .is_figure = true),
+	MEMBER(is_away, .key = "away"),
+	MEMBER(has_lost_deletes, .key = "lost"),
+	MEMBER(is_cut_off, .key = "cut_off"),
+	MEMBER(requests_fail));
+#undef SELF
+/* clang-format on */
 
 /* True if the server owns its keys. While an ejection is `held`, no other server may take over the
  * ejected server's keys, so the ejected server still owns them. */
@@ -23,52 +24,19 @@ static bool has_keys(const struct pool_view *v, const struct server_spec *s)
 	return e == NULL || e->held;
 }
 
-void pool_gutter_add_hosts(const struct pool_view *v, const json_t *reports, const json_t *agents,
-			   json_t *pool)
+void pool_gutter_add(const struct pool_view *v, struct server_votes reports, struct fleet_status *f,
+		     struct pool_status *p)
 {
-	const uint32_t host_count =
-	    json_array_size(reports) > 0 ? pool_host_count(agents, v->name) : 0;
-	const json_t *report = NULL;
-	size_t i = 0;
-	json_array_foreach (reports, i, report) {
-		const char *node = out_string(report, "server"),
-			   *host = out_string(report, "agent");
-		const struct server_spec *s = pool_server_of_node(view_pool(v), node);
+	const uint32_t host_count = reports.count > 0 ? hosts_count_users(f->hosts, v->name) : 0;
+	array_each (report, reports) {
+		struct gutter_news news = { .host_count = host_count };
+		READ_AS(gutter_news, &f->arena, report->document, &news);
+		const struct host_status *host = array_find(f->hosts, news.host);
 		/* `s` is NULL if the server has left the ring. Deletes may still be pending for
 		 * such a server. */
-		const struct gutter_news news = {
-			.server = s != NULL ? s->ring_name : node,
-			.host = host,
-			.host_count = host_count,
-			.since_ms = (uint64_t)figure_of(report, "since"),
-			.waiting_deletes = (uint64_t)figure_of(report, "notes"),
-			.is_away = json_is_true(json_object_get(report, "away")) && s != NULL &&
-				   has_keys(v, s) && is_live(agents, host),
-			.has_lost_deletes = json_is_true(json_object_get(report, "lost")),
-			.is_cut_off = json_is_true(json_object_get(report, "cut_off")),
-			.requests_fail = json_is_true(json_object_get(report, "requests_fail")),
-		};
-		gutter_report_add(pool, &news);
+		const struct server_spec *s = pool_server_of_node(view_pool(v), news.server);
+		if (s != NULL) news.server = s->ring_name;
+		news.is_away &= s != NULL && has_keys(v, s) && host != NULL && host->live;
+		gutter_report_add(&f->arena, &p->gutter, &news);
 	}
-}
-
-void pool_gutter_add_local(const struct pool_spec *spec, const json_t *traffic, json_t *pool)
-{
-	for (uint32_t i = 0; i < spec->server_count; i++) {
-		const struct server_spec *s = &spec->servers[i];
-		const json_t *own =
-		    json_object_get(json_object_get(traffic, "servers"), s->ring_name);
-		const struct gutter_news news = {
-			.server = s->ring_name,
-			.waiting_deletes = (uint64_t)figure_of(own, "waiting_deletes"),
-			.is_away = json_is_true(json_object_get(own, "away")),
-			.has_lost_deletes = json_is_true(json_object_get(own, "keeps_old_values")),
-		};
-		gutter_report_add(pool, &news);
-	}
-	/* Report lost deletes only for a proxy without an agent. With an agent, the coordinator
-	 * flushes the server, which removes the stale values. */
-	if (json_is_true(json_object_get(pool, "from_file")) &&
-	    figure_of(traffic, "lost_deletes") > 0)
-		json_object_set(pool, "lost_deletes", json_object_get(traffic, "lost_deletes"));
 }

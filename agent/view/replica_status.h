@@ -1,11 +1,11 @@
-/* replica_status.h - describes the primary and the replicas of each server of a pool, as JSON.
+/* replica_status.h - describes the primary and the replicas of each server of a pool.
  *
  * If the pool's option `promoted_by` is `agent` or `operator`, the facts come from the
  * coordinator's report in the tree. If it is `sentinel` or `other`, this module asks the servers
  * themselves. If there is no coordinator, the module asks the servers regardless of that option.
  *
  * Threads:   one; calls block.
- * Ownership: arguments are borrowed. Documents are new references.
+ * Ownership: arguments are borrowed. The result is in the arena.
  * Errors:    if nothing is known about a server, it is reported as not protected, and "why"
  *            explains that.
  */
@@ -14,14 +14,10 @@
 
 #include "agent/view/view.h"
 
-/* Returns {SERVER: {"primary", "term", "protected", "why", "needs_operator", "copies"}}, as in
- * replica_report.h, for each server with replicas in the pool's rings. The result is empty for a
- * pool without replicas. `v` must have been read with VIEW_STATE. */
-json_t *replica_status(struct store_client *c, const struct pool_view *v);
-
-/* Returns an entry like those of replica_status() for a Redis server without replicas, which is its
- * own primary. */
-json_t *replica_status_of_plain_server(const struct server_spec *s);
+/* Returns each server with replicas in the pool's rings. `v` must have been read with VIEW_STATE.
+ */
+struct shard_statuses replica_status(struct store_client *c, struct arena *a,
+				     const struct pool_view *v);
 
 /* Returns the JSON string "HOST:PORT". */
 json_t *replica_address_json(const struct endpoint *endpoint);

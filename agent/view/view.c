@@ -282,13 +282,25 @@ static void children_fini(struct children *ch)
 	client_names_fini(&ch->names);
 }
 
-static json_t *child_json(const struct children *ch, uint32_t i)
+static json_t *node_object(const struct client_node *n)
 {
-	const struct client_node *n = &ch->nodes[i];
 	json_t *doc = n->rc == STORE_OK ? json_loadb(n->data, n->n, 0, NULL) : NULL;
 	if (json_is_object(doc)) return doc;
 	json_decref(doc);
 	return json_object();
+}
+
+static json_t *child_json(const struct children *ch, uint32_t i)
+{
+	return node_object(&ch->nodes[i]);
+}
+
+json_t *view_read_object(struct store_client *c, struct arena *a, const char *path)
+{
+	struct client_node n = client_get(c, path, CLIENT_ONCE);
+	json_t *doc = arena_hold(a, node_object(&n));
+	client_node_fini(&n);
+	return doc;
 }
 
 static int name_cmp(const void *a, const void *b)
@@ -305,148 +317,45 @@ static bool names_have(const struct client_names *n, const char *name)
 
 /* --- agents -------------------------------------------------------------------------------- */
 
-/* NULL counts as null. */
-static void take(json_t *to, const json_t *from, const char *key)
-{
-	json_t *value = json_object_get(from, key);
-	json_object_set(to, key, value != NULL ? value : json_null());
-}
-
-static json_t *proxy_of(const json_t *from, int64_t wanted)
-{
-	static const char *const keys[] = { "name",  "pid",   "version", "release",
-					    "state", "error", "listens" };
-	json_t *out = json_object();
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) take(out, from, keys[i]);
-	if (json_object_get(from, "routed") != NULL) take(out, from, "routed");
-	const json_t *version = json_object_get(from, "version");
-	int64_t lag = wanted - json_integer_value(version);
-	json_object_set_new(
-	    out, "lag", json_is_integer(version) ? json_integer(lag > 0 ? lag : 0) : json_null());
-	return out;
-}
-
-static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t wanted)
-{
-	json_t *out = json_pack("{s:s, s:b}", "agent", id, "live", live), *proxies = json_array();
-	size_t i;
-	json_t *p;
-	take(out, from, "host");
-	take(out, from, "rack");
-	take(out, from, "version");
-	take(out, from, "lineage");
-	take(out, from, "epoch");
-	take(out, from, "problem");
-	take(out, from, "nanny");
-	json_array_foreach (json_object_get(from, "proxies"), i, p)
-		json_array_append_new(proxies, proxy_of(p, wanted));
-	json_object_set_new(out, "proxies", proxies);
-	if (!live && json_is_true(json_object_get(from, "stopped"))) take(out, from, "stopped");
-	/* What a silent host has said last may be long over. */
-	if (live && json_is_object(json_object_get(from, "faults"))) take(out, from, "faults");
-	if (live && json_is_object(json_object_get(from, "dns_warnings")))
-		take(out, from, "dns_warnings");
-	if (live && json_is_object(json_object_get(from, "keys_by_chance")))
-		take(out, from, "keys_by_chance");
-	if (live && json_is_object(json_object_get(from, "concatenating_scripts")))
-		take(out, from, "concatenating_scripts");
-	if (live && json_is_array(json_object_get(from, "dead_proxies")))
-		take(out, from, "dead_proxies");
-	if (live && json_is_array(json_object_get(from, "restarts"))) take(out, from, "restarts");
-	if (live && json_is_object(json_object_get(from, "slow_servers")))
-		take(out, from, "slow_servers");
-	if (live && json_is_object(json_object_get(from, "clusters"))) take(out, from, "clusters");
-	return out;
-}
-
-enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out)
+enum store_rc hosts_read(struct store_client *c, struct arena *a, int64_t wanted,
+			 struct host_statuses *out)
 {
 	struct children ch;
 	struct client_names live;
 	enum store_rc e = children_read(c, "agents", &ch);
 	enum store_rc rc = client_list(c, "live", CLIENT_ONCE, &live);
 	if (e == STORE_OK && rc != STORE_NO_NODE) e = rc;
-	*out = json_array();
+	*out = (struct host_statuses){ 0 };
 	for (uint32_t i = 0; i < ch.names.count; i++) {
-		json_t *from = child_json(&ch, i);
-		json_array_append_new(*out, agent_of(ch.names.names[i], from,
-						     names_have(&live, ch.names.names[i]), wanted));
-		json_decref(from);
+		struct host_status host = host_status_read(a, arena_hold(a, child_json(&ch, i)));
+		host.agent = arena_text(a, ch.names.names[i]);
+		host.live = names_have(&live, host.agent);
+		host.stopped &= !host.live;
+		host.deregistered_at_ms = 0;
+		/* What a silent host has said last may be long over. */
+		if (!host.live) host.reports = (struct host_reports){ 0 };
+		array_each (p, host.proxies) {
+			const int64_t has = p->version.value > 0 ? p->version.value : 0;
+			p->lag.is_known = p->version.is_known;
+			p->lag.value = p->version.is_known && has < wanted ? wanted - has : 0;
+		}
+		*array_add(a, out) = host;
 	}
 	children_fini(&ch);
 	client_names_fini(&live);
 	return e;
 }
 
-static bool has_name(const json_t *names, const char *pool)
-{
-	const json_t *name = NULL;
-	size_t i = 0;
-	json_array_foreach (names, i, name)
-		if (json_is_string(name) && strcmp(json_string_value(name), pool) == 0) return true;
-	return false;
-}
-
-bool view_listens_for(const json_t *proxy, const char *pool)
-{
-	return has_name(json_object_get(proxy, "listens"), pool);
-}
-
-bool view_routes_to(const json_t *proxy, const char *pool)
-{
-	return has_name(json_object_get(proxy, "routed"), pool);
-}
-
-static void agents_row(struct table *t, const json_t *a, const json_t *p)
-{
-	table_json(t, json_object_get(a, "agent"));
-	table_json(t, json_object_get(a, "host"));
-	table_text(t, json_is_true(json_object_get(a, "live")) ? "live" : "dead");
-	table_json(t, json_object_get(p, "name"));
-	table_json(t, json_object_get(p, "pid"));
-	table_json(t, json_object_get(p, "version"));
-	table_json(t, json_object_get(p, "lag"));
-	table_json(t, json_object_get(p, "state"));
-	const char *error = out_string(p, "error");
-	table_text(t, *error != '\0' ? error : out_string(a, "problem"));
-}
-
-void agents_print(const json_t *agents)
-{
-	static const char *const headings[] = { "AGENT",   "HOST", "LIVE",  "PROXY", "PID",
-						"VERSION", "LAG",  "STATE", "ERROR" };
-	struct table t;
-	size_t i, k;
-	json_t *a, *p;
-	table_begin(&t, headings, 9);
-	json_array_foreach (agents, i, a) {
-		json_t *proxies = json_object_get(a, "proxies");
-		json_array_foreach (proxies, k, p) agents_row(&t, a, p);
-		json_t *dead = json_object_get(a, "dead_proxies");
-		json_array_foreach (dead, k, p) {
-			json_t *row =
-			    json_pack("{s:s, s:s}", "name", out_string(p, "name"), "state", "dead");
-			agents_row(&t, a, row);
-			json_decref(row);
-		}
-		if (json_array_size(proxies) + json_array_size(dead) == 0) agents_row(&t, a, NULL);
-	}
-	table_print(&t, "no agents");
-}
-
 /* --- nannies and coordinator --------------------------------------------------------------- */
 
-enum store_rc nannies_read(struct store_client *c, json_t **out)
+enum store_rc nannies_read(struct store_client *c, struct arena *a, struct nanny_statuses *out)
 {
 	struct children ch;
 	enum store_rc e = children_read(c, "lock/nanny", &ch);
-	*out = json_array();
 	for (uint32_t i = 0; i < ch.names.count; i++) {
-		json_t *from = child_json(&ch, i);
-		json_t *one = json_pack("{s:s}", "agent", ch.names.names[i]);
-		take(one, from, "abstains");
-		json_array_append_new(*out, one);
-		json_decref(from);
+		struct nanny_status *nanny = array_add(a, out);
+		READ_AS(nanny_status, a, arena_hold(a, child_json(&ch, i)), nanny);
+		nanny->agent = arena_text(a, ch.names.names[i]);
 	}
 	children_fini(&ch);
 	return e;

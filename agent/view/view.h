@@ -14,6 +14,7 @@
 #include "agent/store/store_client.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/spec.h"
+#include "common/model/status/fleet_status.h"
 
 enum view_part {
 	VIEW_SPEC = 1,
@@ -79,21 +80,15 @@ bool view_lacks_init(struct store_client *c);
 /* "pools/NAME/PART", or "pools/NAME" when `part` is NULL. */
 void view_path(const char *pool, const char *part, char path_out[STORE_PATH_MAX]);
 
+/* The node as a JSON object, which the arena holds. It is empty if the node cannot be read. */
+json_t *view_read_object(struct store_client *c, struct arena *a, const char *path);
+
 /* --- agents with their proxies, nannies, the coordinator ----------------------------------- */
 
-/* [{"agent", "host", "rack", "version", "live", "lineage", "epoch", "problem", "proxies": [{"name",
- * "pid", "version", "release", "lag", "state", "error"}]}], a new reference. A live agent may also
- * have "faults", "clusters" and "dead_proxies", as in the tree. `wanted`: the version that proxies
- * should have; lag is how far below it they are. */
-enum store_rc hosts_read(struct store_client *c, int64_t wanted, json_t **out);
-/* `proxy` is an entry of "proxies". True if one of its listeners leads directly to the pool, and
- * not through a route. */
-bool view_listens_for(const json_t *proxy, const char *pool);
-/* True if the proxy reports that a listener's route reaches the pool. */
-bool view_routes_to(const json_t *proxy, const char *pool);
-
-/* [{"agent", "abstains": null or why}], a new reference. */
-enum store_rc nannies_read(struct store_client *c, json_t **out);
+/* `wanted`: the version that proxies should have; their lag is how far below it they are. */
+enum store_rc hosts_read(struct store_client *c, struct arena *a, int64_t wanted,
+			 struct host_statuses *out);
+enum store_rc nannies_read(struct store_client *c, struct arena *a, struct nanny_statuses *out);
 
 /* Its name as JSON, or null: a new reference. */
 enum store_rc coordinator_read(struct store_client *c, json_t **out);
@@ -101,8 +96,5 @@ enum store_rc coordinator_read(struct store_client *c, json_t **out);
 /* The latest decisions, at most so many, the newest first: [{"time", "agent", "pool", "server",
  * "what", "why"}], a new reference. */
 enum store_rc decisions_read(struct store_client *c, uint32_t most, json_t **out);
-
-/* As a table: a line for each proxy, and one for each agent that has none. */
-void agents_print(const json_t *agents);
 
 #endif

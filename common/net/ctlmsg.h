@@ -139,7 +139,5 @@ bool peer_is_genuine(int fd, const char *path, struct ucred *peer_out);
 void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t took_us);
 /* After the last proxy: compute what needs all of them. */
 void traffic_finish(json_t *traffic);
-/* Give `to` the bytes, recent quantiles and local cache of a pool's traffic, which may be NULL. */
-void traffic_copy_figures(json_t *to, const json_t *pool);
 
 #endif

@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/client/cluster_watch.h"
 #include "common/model/pool/pool_text.h"
-#include "common/model/usage/cluster_report.h"
+#include "common/model/status/cluster_report.h"
 #include "proxy/snapshot/clusters.h"
 
 json_t *cluster_node_name(const struct cluster_node *node)

@@ -1,5 +1,5 @@
 /* cluster_status.h - shows operators what this proxy knows of each Redis Cluster.
- * common/model/usage/cluster_report.h describes the JSON format of a report.
+ * common/model/status/cluster_report.h describes the JSON format of a report.
  *
  * Threads:   main only.
  * Ownership: results are new references. The pool's entry in the statistics owns its report.

@@ -5,9 +5,9 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/base/memory.h"
 #include "common/model/pool/advice.h"
-#include "common/model/pool/pool_text.h"
+#include "common/model/pool/fault_report.h"
+#include "common/model/status/server_diff.h"
 #include "proxy/stats/command_times.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
@@ -30,33 +30,31 @@ struct fault_check {
 
 /* Returns the command that repairs the rack `pool`. The command names the configuration file by its
  * absolute path, so that it works in any directory. */
-static json_t *repair_advice(const struct config *config, const char *pool)
+static const char *repair_advice(struct arena *a, const struct config *config, const char *pool)
 {
 	const struct source *source = config != NULL ? config->sources.first : NULL;
 	char folder[PATH_MAX];
-	if (source == NULL) return json_string(ADVISE(REPAIR_TREE, .pool = pool));
+	if (source == NULL) return arena_text(a, ADVISE(REPAIR_TREE, .pool = pool));
 	const bool is_relative = source->path[0] != '/' && getcwd(folder, sizeof(folder)) != NULL;
-	char *file = is_relative ? xasprintf("%s/%s", folder, source->path) : xstrdup(source->path);
-	json_t *out = config->dynomite != NULL
-			  ? json_string(ADVISE(REPAIR_DYNOMITE, .file = file))
-			  : json_string(ADVISE(REPAIR_FILE, .file = file, .pool = pool));
-	free(file);
-	return out;
+	const char *file =
+	    is_relative ? arena_printf(a, "%s/%s", folder, source->path) : source->path;
+	return arena_text(a, config->dynomite != NULL
+				 ? ADVISE(REPAIR_DYNOMITE, .file = file)
+				 : ADVISE(REPAIR_FILE, .file = file, .pool = pool));
 }
 
-/* Returns figures on how much data the rack `pool` is missing, in the format that
- * fault_rack_sentences() expects. Returns NULL if all figures are 0. */
-static json_t *rack_report(const struct config *config, const struct server_pool *pool)
+static struct rack_gaps rack_gaps_of(struct arena *a, const struct config *config,
+				     const struct server_pool *pool)
 {
-	const uint64_t lacking = stats_pool_sum(pool->stats, POOL_lacking_keys);
-	const uint64_t uncompared = stats_pool_sum(pool->stats, POOL_uncompared_servers);
-	const uint64_t differing = stats_pool_sum(pool->stats, POOL_differing_keys);
-	const uint64_t flagged = stats_pool_sum(pool->stats, POOL_flagged_servers);
-	if (lacking + uncompared + differing + flagged == 0) return NULL;
-	return json_pack("{s:I, s:I, s:I, s:I, s:o*}", "lacking_keys", (json_int_t)lacking,
-			 "uncompared_servers", (json_int_t)uncompared, "differing_keys",
-			 (json_int_t)differing, "flagged_servers", (json_int_t)flagged, "repair",
-			 differing + flagged > 0 ? repair_advice(config, pool->spec->name) : NULL);
+	struct rack_gaps gaps = {
+		.lacking_keys = (int64_t)stats_pool_sum(pool->stats, POOL_lacking_keys),
+		.uncompared_servers = (int64_t)stats_pool_sum(pool->stats, POOL_uncompared_servers),
+		.differing_keys = (int64_t)stats_pool_sum(pool->stats, POOL_differing_keys),
+		.flagged_servers = (int64_t)stats_pool_sum(pool->stats, POOL_flagged_servers),
+	};
+	if (gaps.differing_keys + gaps.flagged_servers > 0)
+		gaps.repair = repair_advice(a, config, pool->spec->name);
+	return gaps;
 }
 
 /* Logs that a rack needs a repair, or that it no longer needs one. When this rack misses a write, a
@@ -76,11 +74,12 @@ static void check_rack(const struct config *config, const struct server_pool *po
 	if (!has_grown && !has_ended) return;
 	stats->logged_differing_keys = keys;
 	stats->logged_flagged_servers = flags;
-	json_t *report = rack_report(config, pool), *line = fault_differs_sentence(report);
-	if (line != NULL) log_warn("pool %s: %s", stats->name, json_string_value(line));
+	struct arena a = { 0 };
+	const struct rack_gaps gaps = rack_gaps_of(&a, config, pool);
+	const char *line = rack_repair_sentence(&a, &gaps);
+	if (line != NULL) log_warn("pool %s: %s", stats->name, line);
 	else log_notice("pool %s: this rack no longer needs a repair", stats->name);
-	json_decref(line);
-	json_decref(report);
+	arena_fini(&a);
 }
 
 /* --- checking ------------------------------------------------------------------------------ */
@@ -233,82 +232,83 @@ bool fault_watch_is_failing(const struct pool_server *server)
 	return state->fault != FAULT_NONE && state->subject == server->id;
 }
 
-static json_t *fault_json(const struct fault_state *state)
+static struct pool_fault *add_fault(struct arena *a, enum fault f, uint64_t since_ms,
+				    struct fault_report *report)
 {
-	return json_pack("{s:s, s:I}", "error", fault_name(state->fault), "since",
-			 (json_int_t)state->since_ms);
+	struct pool_fault *fault = array_add(a, &report->faults);
+	*fault = (struct pool_fault){ .error = fault_name(f), .since_ms = (int64_t)since_ms };
+	return fault;
 }
 
-static json_t *server_fault_json(const struct pool_server *server)
+static void add_server_fault(struct arena *a, const struct pool_server *server,
+			     struct fault_report *report)
 {
-	json_t *out = fault_json(server->stats->faults);
-	json_t *primary = json_object_get(server->stats->copies, "primary");
-	json_object_set_new(out, "server", json_string(server->spec->ring_name));
-	json_object_set_new(out, "address", address_json(server->spec));
-	if (json_is_string(primary)) json_object_set(out, "primary", primary);
-	return out;
+	const struct fault_state *state = server->stats->faults;
+	struct pool_fault *fault = add_fault(a, state->fault, state->since_ms, report);
+	fault->server = server->spec->ring_name;
+	fault->address = server_address(a, server->spec);
+	fault->primary = json_string_value(json_object_get(server->stats->copies, "primary"));
 }
 
-static void add_refusals(const struct refusals *refusals, json_t *faults)
-{
-	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++) {
-		const json_int_t since_ms = (json_int_t)refusals_since_ms(refusals, f);
-		if (since_ms != 0)
-			json_array_append_new(faults, json_pack("{s:s, s:I}", "error",
-								fault_name(f), "since", since_ms));
-	}
-}
-
-/* Describes the first server whose writes take the slow path. Returns NULL if there is none. */
-static json_t *slow_path_json(const struct server_pool *pool)
-{
-	for (uint32_t i = 0; pool->has_replicas && i < pool->spec->server_count; i++) {
-		const struct stats_server *stats = pool->servers[i].stats;
-		const struct wait_watch *w = &stats->wait_watch;
-		if (w->cause != WAIT_WITHOUT_CAUSE)
-			return json_pack("{s:s, s:s, s:I}", "server", stats->name, "why",
-					 wait_cause_text(w->cause), "since",
-					 (json_int_t)w->since_ms);
-	}
-	return NULL;
-}
-
-json_t *fault_watch_pool(const struct config *config, const struct server_pool *pool)
+static void add_faults(struct arena *a, const struct server_pool *pool, struct fault_report *report)
 {
 	const struct fault_state *own = pool->stats->faults;
-	json_t *faults = json_array();
 	bool has_ejected = false;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		const struct pool_server *server = &pool->servers[i];
 		has_ejected |= server->spec->ejected;
 		if (fault_watch_is_failing(server) && !server->spec->ejected)
-			json_array_append_new(faults, server_fault_json(server));
+			add_server_fault(a, server, report);
 	}
 	for (uint32_t i = 0; pool->next != NULL && i < pool->next->spec->server_count; i++) {
 		const struct pool_server *server = &pool->next->servers[i];
 		if (fault_watch_is_failing(server) && server->stats->faults->is_joining)
-			json_array_append_new(faults, server_fault_json(server));
+			add_server_fault(a, server, report);
 	}
-	if (own->fault != FAULT_NONE) json_array_append_new(faults, fault_json(own));
-	add_refusals(pool->stats->refusals, faults);
-	const uint32_t percent = faults_percent(own);
-	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
-	json_t *rack = rack_report(config, pool), *slow_path = slow_path_json(pool);
+	if (own->fault != FAULT_NONE) add_fault(a, own->fault, own->since_ms, report);
+	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++) {
+		const uint64_t since_ms = refusals_since_ms(pool->stats->refusals, f);
+		if (since_ms != 0) add_fault(a, f, since_ms, report);
+	}
+	if (report->faults.count > 0 || has_ejected) report->failed_percent = faults_percent(own);
+}
+
+/* Describes the first server whose writes take the slow path. Returns NULL if there is none. */
+static struct slow_confirmation *slow_confirmation_of(struct arena *a,
+						      const struct server_pool *pool)
+{
+	for (uint32_t i = 0; pool->has_replicas && i < pool->spec->server_count; i++) {
+		const struct stats_server *stats = pool->servers[i].stats;
+		const struct wait_watch *w = &stats->wait_watch;
+		if (w->cause == WAIT_WITHOUT_CAUSE) continue;
+		struct slow_confirmation *slow = arena_new(a, struct slow_confirmation);
+		*slow = (struct slow_confirmation){ .server = stats->name,
+						    .why = wait_cause_text(w->cause),
+						    .since_ms = (int64_t)w->since_ms };
+		return slow;
+	}
+	return NULL;
+}
+
+/* Returns NULL if all is well. */
+static json_t *report_of_pool(const struct config *config, const struct server_pool *pool)
+{
 	const struct hit_watch *hits = pool->stats->hit_watch;
-	if (!fails && rack == NULL && slow_path == NULL && !hits->is_collapsed) {
-		json_decref(faults);
-		return NULL;
-	}
-	json_t *out = json_pack("{s:i, s:o, s:o*}", "failed_percent", fails ? (int)percent : 0,
-				"faults", faults, "slow_confirmation", slow_path);
-	if (hits->is_collapsed)
-		json_object_set_new(out, "hit_collapse",
-				    json_pack("{s:I, s:i, s:i}", "since",
-					      (json_int_t)hits->since_ms, "usual_percent",
-					      (int)hits->usual_percent, "percent",
-					      (int)hits->percent));
-	fault_rack_add(out, rack);
-	json_decref(rack);
+	struct hit_collapse collapse = { .since_ms = (int64_t)hits->since_ms,
+					 .usual_percent = hits->usual_percent,
+					 .percent = hits->percent };
+	struct arena a = { 0 };
+	struct fault_report report = { .symptoms = { rack_gaps_of(&a, config, pool),
+						     hits->is_collapsed ? &collapse : NULL,
+						     slow_confirmation_of(&a, pool) } };
+	const struct rack_gaps *rack = &report.symptoms.rack;
+	add_faults(&a, pool, &report);
+	const bool is_well = report.faults.count == 0 && report.failed_percent == 0 &&
+			     rack->lacking_keys + rack->uncompared_servers == 0 &&
+			     rack->repair == NULL && !hits->is_collapsed &&
+			     report.symptoms.slow_confirmation == NULL;
+	json_t *out = is_well ? NULL : JSON_OF(fault_report, &report);
+	arena_fini(&a);
 	return out;
 }
 
@@ -316,7 +316,7 @@ json_t *fault_watch_report(const struct config *config, const struct snapshot *s
 {
 	json_t *out = json_object();
 	for (uint32_t i = 0; s != NULL && i < s->topology->pool_count; i++) {
-		json_t *report = fault_watch_pool(config, s->pools[i]);
+		json_t *report = report_of_pool(config, s->pools[i]);
 		if (report != NULL) json_object_set_new(out, s->pools[i]->spec->name, report);
 	}
 	return out;

@@ -28,13 +28,8 @@ struct fault_watch {
  * periodic statistics: stats/history.h, stats/slowness.h and stats/command_times.h. */
 void fault_watch_run(struct fault_watch *w, const struct config *config, const struct snapshot *s);
 
-/* Returns {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h, or NULL if all is
- * well. A report may have an empty list of faults. That happens, for example, if only requests for
- * the keys of an ejected server fail. It also happens if the pool is a rack (one replica of all
- * keys) that is missing data. The report for such a rack has additional members, which
- * fault_rack_sentences() turns into text. */
-json_t *fault_watch_pool(const struct config *config, const struct server_pool *pool);
-/* {POOL: fault_watch_pool()} for all pools that have a report. */
+/* Returns {POOL: REPORT} for the pools that have anything to report (fault_report.h). A report may
+ * have no fault, for example if only requests for the keys of an ejected server fail. */
 json_t *fault_watch_report(const struct config *config, const struct snapshot *s);
 
 /* True if `server` has a fault now. */

@@ -18,9 +18,10 @@ static json_t *describe(const struct search_result *result)
 		const enum found_role role = c->probe.is_answering ? c->role : FOUND_AWAY;
 		json_array_append_new(
 		    instances,
-		    json_pack("{s:o, s:s?, s:s, s:o}", "address", address_of(c), "rack",
+		    json_pack("{s:o, s:s?, s:s, s:o, s:s*}", "address", address_of(c), "rack",
 			      c->spec.rack, "role", found_role_name(role), "lag_bytes",
-			      follows ? json_integer((json_int_t)c->lag_bytes) : json_null()));
+			      follows ? json_integer((json_int_t)c->lag_bytes) : json_null(),
+			      "problem", c->probe.is_answering ? NULL : c->probe.why));
 	}
 	json_t *out = json_pack("{s:o, s:I, s:o}", "primary", address_of(result->primary), "term",
 				(json_int_t)result->term, "copies", instances);

@@ -13,10 +13,10 @@
 /* Returns a new report for a server with replicas, or NULL for any other server:
  *
  *   {"primary": ADDRESS or null, "term": 3, "why": TEXT,
- *    "copies": [{"address", "rack", "role", "lag_bytes"}]}
+ *    "copies": [{"address", "rack", "role", "lag_bytes", "problem"}]}
  *
  * "term" is a number that rises when a new primary is promoted. "why" is present only if there is
- * no primary that answers. */
+ * no primary that answers, and "problem" only if the instance does not answer. */
 json_t *replica_report_of(const struct proxy *p, const struct pool_spec *pool,
 			  const struct server_spec *server);
 

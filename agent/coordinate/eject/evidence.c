@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/spec/options.h"
-#include "agent/view/ejection_times.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
+#include "common/model/status/host_status.h"
 
 static void evidence_read_nannies(struct coordination *c, struct evidence *ev)
 {
@@ -45,9 +45,11 @@ static bool gutter_covers_pool(struct managed_pool *mp, struct evidence *ev)
 		snprintf(path, sizeof(path), "agents/%.255s", agents->names[i]);
 		const struct mirror_node *n = mirror_data(mp->c->mirror, path);
 		if (n->state != MIRROR_OK) continue;
-		json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
-		ev->has_gutter = host_can_wait_for_server(ring, doc);
-		json_decref(doc);
+		struct arena a = { 0 };
+		const struct host_status host =
+		    host_status_read(&a, arena_hold(&a, json_loadb(n->data.p, n->data.n, 0, NULL)));
+		ev->has_gutter = !host_exports(&host, ring->name);
+		arena_fini(&a);
 	}
 	return ev->has_gutter;
 }

@@ -264,7 +264,8 @@ void managed_pool_announce_server(struct managed_pool *mp, const char *what, con
 	announce(mp->c, mp->name, what, server, why);
 }
 
-struct diagnosis_context managed_pool_scene(const struct managed_pool *mp, const json_t *replicated)
+struct diagnosis_context managed_pool_scene(const struct managed_pool *mp,
+					    struct shard_statuses shards)
 {
 	const bool is_changing = mp->state.transition != NULL && mp->next_body != NULL;
 	return (struct diagnosis_context){ .name = mp->name,
@@ -273,7 +274,7 @@ struct diagnosis_context managed_pool_scene(const struct managed_pool *mp, const
 					   .source = DIAGNOSIS_IN_TREE,
 					   .servers = mp->dns != NULL ? DIAGNOSIS_SERVERS_FROM_DNS
 								      : DIAGNOSIS_SERVERS_LISTED,
-					   .replicated = replicated };
+					   .shards = shards };
 }
 
 void coordination_announce(struct coordination *c, const char *what, const char *agent,

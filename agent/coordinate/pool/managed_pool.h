@@ -174,7 +174,7 @@ struct managed_pool {
 	struct flushing *emptyings;    /* flushing.c; a list */
 	struct walker *walker;	       /* walker.c */
 	struct replicas *replicas;     /* replicas.c */
-	struct pool_status *status;    /* pool_status.c */
+	struct status_node *status;    /* pool_status.c */
 	struct dns_spec *dns;	       /* dns_spec.c; NULL unless the spec has `dns` */
 
 	json_t *notices; /* see managed_pool_notice(); ejector.c clears them. NULL: none */
@@ -225,9 +225,9 @@ struct members managed_pool_members(const struct managed_pool *mp);
 bool managed_pool_knows_rings(struct managed_pool *mp);
 /* pool_label_ring() of the ring in force; "": not known. */
 const char *managed_pool_ring_id(struct managed_pool *mp);
-/* The pool as the diagnosis of a fault needs it. It borrows `replicated` and the rings. */
+/* The pool as the diagnosis of a fault needs it. It borrows `shards` and the rings. */
 struct diagnosis_context managed_pool_scene(const struct managed_pool *mp,
-					    const json_t *replicated);
+					    struct shard_statuses shards);
 /* There should be a state, or not. True once it has been missing for a while without a break. */
 bool managed_pool_stays_missing(struct managed_pool *mp, bool missing);
 /* Something is wrong with what is in force. It counts until the state is read again. */

@@ -255,16 +255,15 @@ static void on_change(void *ctx)
 static void on_event(void *ctx, const char *what, const char *server, const char *why)
 {
 	struct managed_pool *mp = ctx;
-	json_t *reports = replicas_reports(mp);
-	const struct diagnosis_context scene = managed_pool_scene(mp, reports);
+	struct arena a = { 0 };
+	const struct diagnosis_context scene =
+	    managed_pool_scene(mp, shard_statuses_read(&a, arena_hold(&a, replicas_reports(mp))));
 	const bool is_bad = strcmp(what, agent_event_name(AGENT_EVENT_UNPROTECTED)) == 0;
-	json_t *help = is_bad ? diagnosis_of_instances(&scene, server) : NULL;
-	char *text =
-	    xasprintf("%s%s%s", why, help ? "; " : "", help ? json_string_value(help) : "");
-	managed_pool_announce_server(mp, what, server, text);
-	free(text);
-	json_decref(help);
-	json_decref(reports);
+	const char *help =
+	    is_bad ? diagnosis_of_shard(&a, &scene, array_find(scene.shards, server)) : NULL;
+	managed_pool_announce_server(mp, what, server,
+				     help != NULL ? arena_printf(&a, "%s; %s", why, help) : why);
+	arena_fini(&a);
 }
 
 struct replicas *replicas_new(struct managed_pool *mp)

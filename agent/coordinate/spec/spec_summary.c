@@ -9,6 +9,7 @@
 #include "agent/view/out.h"
 #include "common/base/memory.h"
 #include "common/model/pool/secret_mask.h"
+#include "common/model/status/server_diff.h"
 
 enum { NEWS_BYTES = 1000, VALUE_CHARS = 120 };
 
@@ -43,22 +44,12 @@ static char *news_take(struct news *n)
 
 static void add_servers(struct news *n, const struct pool_spec *from, const struct pool_spec *to)
 {
-	json_t *diff = compare_servers(from, to), *s;
-	size_t i;
-	json_array_foreach (json_object_get(diff, "added"), i, s)
-		news_add(n, "+ %s %s", out_string(s, "server"), out_string(s, "address"));
-	json_array_foreach (json_object_get(diff, "removed"), i, s)
-		news_add(n, "- %s %s", out_string(s, "server"), out_string(s, "address"));
-	json_array_foreach (json_object_get(diff, "reweighted"), i, s)
-		news_add(n, "~ %s weight %lld -> %lld", out_string(s, "server"),
-			 (long long)out_integer(s, "from"), (long long)out_integer(s, "to"));
-	json_array_foreach (json_object_get(diff, "moved"), i, s)
-		news_add(n, "~ %s %s -> %s", out_string(s, "server"), out_string(s, "from"),
-			 out_string(s, "to"));
-	json_array_foreach (json_object_get(diff, "copies"), i, s)
-		news_add(n, "~ %s copies %s -> %s", out_string(s, "server"), out_string(s, "from"),
-			 out_string(s, "to"));
-	json_decref(diff);
+	struct arena a = { 0 };
+	const struct server_diff *diff = server_diff_of(&a, from, to);
+	const struct texts others = server_diff_other_lines(&a, diff);
+	array_each (s, diff->added) news_add(n, "+ %s %s", s->server, s->address);
+	array_each (line, others) news_add(n, "%s", *line);
+	arena_fini(&a);
 }
 
 /* Releases both documents. */

@@ -17,8 +17,7 @@
 #include "agent/ctl/spec/wrong_protocol.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
-#include "agent/view/status_json.h"
-#include "agent/view/status_text.h"
+#include "agent/view/tree_transition.h"
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -628,12 +627,10 @@ static bool keys_are_moving(const struct pool_view *v)
 
 static void tell_way_back(const struct pool_view *v)
 {
-	json_t *walk = walk_json(v);
-	struct scratch text = { 0 };
-	tell_progress(walk, &text);
-	out_note("%s: keys go back to their old servers: %.*s", v->name, (int)text.n, text.p);
-	scratch_fini(&text);
-	json_decref(walk);
+	struct arena a = { 0 };
+	out_note("%s: keys go back to their old servers: %s", v->name,
+		 transition_progress_text(&a, tree_transition_of(&a, v)));
+	arena_fini(&a);
 }
 
 /* One look: ask for the way back where nobody has yet. A spec that waits may begin the next
@@ -678,17 +675,16 @@ static enum ctl_exit take_keys_back(struct ctl *c, const char *pool, uint32_t wa
  */
 static json_t *listening_proxies(struct ctl *c, const char *pool)
 {
-	json_t *agents = NULL, *a, *p, *out = json_array();
-	size_t i, k;
-	if (agents_read(c, 0, &agents) != CTL_OK) return out;
-	json_array_foreach (agents, i, a) {
-		json_array_foreach (json_object_get(a, "proxies"), k, p) {
-			if (!view_listens_for(p, pool)) continue;
-			json_array_append_new(out, json_sprintf("%s at %s", out_string(p, "name"),
-								out_string(a, "agent")));
-		}
-	}
-	json_decref(agents);
+	struct arena a = { 0 };
+	struct host_statuses hosts = { 0 };
+	json_t *out = json_array();
+	if (agents_read(c, &a, 0, &hosts) != CTL_OK) hosts.count = 0;
+	array_each (host, hosts)
+		array_each (p, host->proxies)
+			if (array_find(p->listens, pool) != NULL)
+				json_array_append_new(
+				    out, json_sprintf("%s at %s", p->name, host->agent));
+	arena_fini(&a);
 	return out;
 }
 

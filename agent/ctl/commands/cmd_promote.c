@@ -72,10 +72,11 @@ static enum ctl_exit choose_target(struct promotion *p, const struct server_spec
 
 static bool report_names_primary(const struct promotion *p)
 {
-	json_t *report;
-	replica_watch_read(p->ctl, p->pool, p->server, &report);
-	const bool names = strcmp(out_string(report, "primary"), p->wish.to) == 0;
-	json_decref(report);
+	struct arena a = { 0 };
+	struct shard_status report;
+	replica_watch_read(p->ctl, &a, p->pool, p->server, &report);
+	const bool names = text_eq(report.primary, p->wish.to);
+	arena_fini(&a);
 	return names;
 }
 
@@ -127,12 +128,14 @@ static enum ctl_exit prepare(struct promotion *p, const struct pool_view *v, con
 static void tell_losses(const struct promotion *p)
 {
 	struct scratch text = { 0 };
-	json_t *report;
-	replica_watch_read(p->ctl, p->pool, p->server, &report);
-	replica_losses_print(p->pool, p->server, report, p->wish.to, &text);
+	struct arena a = { 0 };
+	struct shard_status report;
+	replica_watch_read(p->ctl, &a, p->pool, p->server, &report);
+	replica_losses_print(p->pool, p->server, arena_hold(&a, JSON_OF(shard_status, &report)),
+			     p->wish.to, &text);
 	if (p->ctl->json) out_note("%.*s", (int)text.n - 1, text.p);
 	else out_text(scratch_slice(&text));
-	json_decref(report);
+	arena_fini(&a);
 	scratch_fini(&text);
 }
 

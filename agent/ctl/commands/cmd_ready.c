@@ -30,29 +30,29 @@ typedef enum ctl_exit (*question_fn)(struct ctl *c, const struct args *a, char *
 struct known_server {
 	const struct pool_spec *ring;
 	const struct server_spec *spec;
-	const json_t *report; /* NULL if the server has no replicas */
+	const struct shard_status *report; /* NULL if the server has no replicas */
 	bool has_record;
 	struct primary_record record;
 };
 
-static void read_server(struct ctl *c, const char *pool, const json_t *reports,
+static void read_server(struct ctl *c, const char *pool, struct shard_statuses reports,
 			struct known_server *s)
 {
-	s->report = json_object_get(reports, s->spec->ring_name);
+	s->report = array_find(reports, s->spec->ring_name);
 	s->has_record = s->report != NULL && pool_is_coordinated(s->ring) &&
 			replica_guard_read_record(c, pool, s->spec->ring_name, &s->record);
 }
 
 /* --- one instance -------------------------------------------------------------------------- */
 
-/* Returns the report's entry for the instance at `address`, or NULL. */
-static const json_t *reported_copy(const json_t *report, const char *address)
+/* Returns the report's entry for the instance at `address`, or an empty one. */
+static const struct instance_status *reported_instance(const struct shard_status *report,
+						       const char *address)
 {
-	const json_t *copy;
-	size_t i;
-	json_array_foreach (json_object_get(report, "copies"), i, copy)
-		if (strcmp(out_string(copy, "address"), address) == 0) return copy;
-	return NULL;
+	static const struct instance_status none = { 0 };
+	const struct instance_status *found =
+	    report != NULL ? array_find(report->instances, address) : NULL;
+	return found != NULL ? found : &none;
 }
 
 static bool serves(const struct known_server *s, const struct redis_query *look,
@@ -60,8 +60,7 @@ static bool serves(const struct known_server *s, const struct redis_query *look,
 {
 	if (!look->role.is_master || redis_query_is_loading(look)) return false;
 	if (s->report == NULL) return true;
-	if (!pool_is_coordinated(s->ring))
-		return strcmp(out_string(s->report, "primary"), address) == 0;
+	if (!pool_is_coordinated(s->ring)) return text_eq(s->report->primary, address);
 	return redis_role_is_labelled_primary(&look->role, &look->label) &&
 	       (!s->has_record || look->label.term > s->record.term ||
 		strcmp(s->record.primary.process, look->role.process) == 0);
@@ -71,12 +70,12 @@ static bool serves(const struct known_server *s, const struct redis_query *look,
  * report. `look` is the instance's own reply. Both must agree, because the instance may have
  * restarted since the report. */
 static bool is_in_step(const struct known_server *s, const struct redis_query *look,
-		       const json_t *copy)
+		       const struct instance_status *instance)
 {
-	if (strcmp(out_string(copy, "role"), "replica") != 0 || !look->role.is_linked) return false;
+	if (!text_eq(instance->role, "replica") || !look->role.is_linked) return false;
 	if (!pool_is_coordinated(s->ring)) return true;
 	const struct follower_entry *follower =
-	    s->has_record ? primary_record_follower(&s->record, out_string(copy, "address")) : NULL;
+	    s->has_record ? primary_record_follower(&s->record, instance->address) : NULL;
 	return follower != NULL && !s->record.alone &&
 	       strcmp(follower->process, look->role.process) == 0;
 }
@@ -88,15 +87,15 @@ static enum readiness judge_copy(const struct known_server *s, const struct redi
 {
 	json_t *name = replica_address_json(&look->endpoint);
 	const char *address = json_string_value(name), *server = s->spec->ring_name;
-	const json_t *copy = reported_copy(s->report, address);
-	const char *problem = out_string(copy, "problem");
+	const struct instance_status *instance = reported_instance(s->report, address);
+	const char *problem = text_or(instance->problem, "");
 	enum readiness readiness = NOT_READY;
 	if (look->info == NULL) {
 		SAY(text, "%s does not answer: %s", address, look->why);
 	} else if (serves(s, look, address)) {
 		readiness = READY_PRIMARY;
 		SAY(text, "%s is the primary of %s", address, server);
-	} else if (is_in_step(s, look, copy)) {
+	} else if (is_in_step(s, look, instance)) {
 		readiness = READY_REPLICA;
 		SAY(text, "%s is a replica of %s, and is in sync", address, server);
 	} else {
@@ -136,12 +135,13 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 		SAY(text, "no Redis server in force has this address");
 		return CTL_FAILED;
 	}
-	json_t *reports = replica_status(c->client, v);
+	struct arena a = { 0 };
+	const struct shard_statuses reports = replica_status(c->client, &a, v);
 	read_server(c, v->name, reports, &s);
 	look->server = s.spec;
 	redis_query_all(s.ring, look, 1);
 	const enum readiness readiness = judge_copy(&s, look, text);
-	json_decref(reports);
+	arena_fini(&a);
 	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
 }
 
@@ -186,14 +186,13 @@ static bool is_protected(const struct known_server *s, char *text)
 	struct redis_query looks[REPLICAS_MAX + 1] = { 0 };
 	char why[ANSWER_SIZE];
 	uint32_t count = 0;
-	bool is = json_is_true(json_object_get(s->report, "protected"));
-	SAY(why, "%s", s->report != NULL ? out_string(s->report, "why") : "it has no replicas");
+	bool is = s->report != NULL && s->report->is_protected;
+	SAY(why, "%s", s->report != NULL ? s->report->why : "it has no replicas");
 	for (uint32_t i = 0; is && i < server_instance_count(s->spec); i++) {
 		const struct endpoint endpoint = server_instance_at(s->spec, i).endpoint;
 		json_t *address = replica_address_json(&endpoint);
-		const char *role =
-		    out_string(reported_copy(s->report, json_string_value(address)), "role");
-		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0)
+		const char *role = reported_instance(s->report, json_string_value(address))->role;
+		if (text_eq(role, "primary") || text_eq(role, "replica"))
 			looks[count++] =
 			    (struct redis_query){ .server = s->spec, .endpoint = endpoint };
 		json_decref(address);
@@ -212,7 +211,8 @@ static bool is_protected(const struct known_server *s, char *text)
 static enum ctl_exit judge_servers(struct ctl *c, const struct pool_view *v, const char *name,
 				   char *text)
 {
-	json_t *reports = replica_status(c->client, v);
+	struct arena a = { 0 };
+	const struct shard_statuses reports = replica_status(c->client, &a, v);
 	struct known_server s = { 0 };
 	bool has_any = false, all = true;
 	for (int r = 0; (s.ring = ring_at(v, r)) != NULL; r++) {
@@ -226,7 +226,7 @@ static enum ctl_exit judge_servers(struct ctl *c, const struct pool_view *v, con
 			all = is_protected(&s, text);
 		}
 	}
-	json_decref(reports);
+	arena_fini(&a);
 	if (!has_any && name != NULL) SAY(text, "no server '%s' is in force", name);
 	else if (!has_any) SAY(text, "no server with replicas is in force");
 	else if (all)

@@ -141,10 +141,11 @@ const struct ctl_command cmd_replica_add = {
 
 static bool is_primary(const struct replica_change *change, const char *pool)
 {
-	json_t *report;
-	replica_watch_read(change->ctl, pool, change->server, &report);
-	const bool is = strcmp(out_string(report, "primary"), change->address) == 0;
-	json_decref(report);
+	struct arena a = { 0 };
+	struct shard_status report;
+	replica_watch_read(change->ctl, &a, pool, change->server, &report);
+	const bool is = text_eq(report.primary, change->address);
+	arena_fini(&a);
 	return is;
 }
 

@@ -29,9 +29,10 @@ static enum ctl_exit read_local(struct ctl *c, const char *socket, const char *p
 		      "findings", findings_of(usage), "usage", usage);
 	if (count == 0) return CTL_AWAY;
 	if (pool == NULL || json_object_size(json_object_get(usage, "pools")) > 0) return CTL_OK;
-	json_t *status = NULL; /* the pool has no traffic, so check whether it exists */
-	const enum ctl_exit e = local_status_read(c, socket, pool, LOCAL_NO_RATES, &status);
-	json_decref(status);
+	struct fleet_status status; /* the pool has no traffic, so check whether it exists */
+	struct server_lists lists;
+	const enum ctl_exit e = local_status_read(c, socket, pool, LOCAL_NO_RATES, &status, &lists);
+	fleet_status_fini(&status);
 	return e;
 }
 

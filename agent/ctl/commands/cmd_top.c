@@ -16,15 +16,11 @@
 #include "agent/view/local_report.h"
 #include "agent/view/local_usage.h"
 #include "agent/view/out.h"
-#include "agent/view/pool_slowness.h"
-#include "agent/view/server_list.h"
-#include "agent/view/status_json.h"
-#include "agent/view/status_text.h"
+#include "agent/view/server_text.h"
+#include "agent/view/tree_status.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/usage/cluster_report.h"
 #include "common/model/usage/figure.h"
-#include "common/model/usage/gutter_report.h"
 #include "common/net/ctlmsg.h"
 
 /* --- what proxies say ---------------------------------------------------------------------- */
@@ -39,7 +35,14 @@ struct top {
 	uint64_t before_us;	   /* ... of that time         */
 	bool of_fleet;
 	struct fleet_usage fleet;
-	json_t *shares; /* see servers_json() */
+	struct share_cache shares;
+};
+
+/* What one picture shows. */
+struct top_frame {
+	struct fleet_status status;
+	struct server_lists pools; /* the worst first: the screen may not have room for all */
+	json_t *doc;		   /* the rest */
 };
 
 static bool top_shows(const struct top *t, const char *pool)
@@ -52,42 +55,11 @@ static json_t *top_ask(const struct top *t, const char *method, struct err_at *w
 	return proxies_ask(&t->paths, method, t->ctl->timeout_ms, why_out);
 }
 
-/* `status`: the pool as status_text.h takes it. `listed`: its servers. */
-static json_t *top_pool(const json_t *status, const json_t *listed, const json_t *traffic)
+static void top_set_pools(struct top_frame *f, struct server_lists lists)
 {
-	static const char *const figures[] = { "requests_per_s", "errors_per_s", "hit_percent",
-					       "latency_us", "clients" };
-	struct pool_story story;
-	const json_t *measured = json_object_get(traffic, out_string(status, "pool"));
-	json_t *out = json_pack("{s:s}", "pool", out_string(status, "pool"));
-	for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
-		json_object_set(out, figures[i], json_object_get(measured, figures[i]));
-	traffic_copy_figures(out, measured);
-	json_object_set(out, "health", json_object_get(status, "health"));
-	pool_story(status, &story);
-	if (story.color == COLOR_RED) json_object_set(out, "problems", story.lines);
-	json_object_set(out, "slow_servers", json_object_get(status, "slow_servers"));
-	json_object_set(out, "gutter", json_object_get(status, "gutter"));
-	json_object_set(out, "lost_deletes", json_object_get(status, "lost_deletes"));
-	json_object_set(out, "cluster", json_object_get(status, "cluster"));
-	pool_story_fini(&story);
-	json_object_set(out, "servers", json_object_get(listed, "servers"));
-	return out;
-}
-
-/* The worst first: the screen may not have room for all. Takes `report`: local_report(). */
-static json_t *top_pools(json_t *report, const json_t *traffic)
-{
-	json_t *out = json_array(), *pool, *listed;
-	json_t *sorted = pools_worst_first(json_object_get(report, "pools"));
-	size_t i, k;
-	json_array_foreach (sorted, i, pool)
-		json_array_foreach (json_object_get(report, "servers"), k, listed)
-			if (strcmp(out_string(listed, "pool"), out_string(pool, "pool")) == 0)
-				json_array_append_new(out, top_pool(pool, listed, traffic));
-	json_decref(sorted);
-	json_decref(report);
-	return out;
+	array_each (pool, f->status.verdict.pools)
+		*array_add(&f->status.arena, &f->pools) =
+		    lists.items[*pool - f->status.pools.items];
 }
 
 struct top_entry {
@@ -151,72 +123,59 @@ static void top_add_usage(json_t *doc, const json_t *usage)
 		json_object_set(doc, lists[i], json_object_get(usage, lists[i]));
 }
 
-/* What has happened since the last call. NULL: no proxy answers, which is said. */
-static json_t *top_read(struct top *t)
+/* What has happened since the last call. CTL_AWAY: no proxy answers, which is said. */
+static enum ctl_exit top_read(struct top *t, struct top_frame *out)
 {
 	struct err_at why = { 0 };
-	json_t *now = top_ask(t, "stats.show", &why), *out = NULL;
+	json_t *now = top_ask(t, "stats.show", &why);
 	uint64_t now_us = clock_now_us();
 	if (t->paths.count == 0) ctl_say("%s: there is no proxy", t->ctl->run_dir);
 	else if (json_object_size(now) == 0) ctl_say("%s: %s", why.where, why.why);
 	else {
 		json_t *traffic = traffic_between(t->before, now, now_us - t->before_us);
-		const struct local_question q = { &t->paths, t->pool, traffic, t->ctl->timeout_ms };
+		const struct local_question q = { &t->paths, t->pool, traffic, t->ctl->timeout_ms,
+						  NULL };
 		json_t *usage =
 		    local_usage_read(&(struct usage_question){ &t->paths, t->pool, USAGE_KEYS_ALL,
 							       t->ctl->timeout_ms },
 				     &why);
-		out = json_pack("{s:I, s:i, s:o, s:o, s:o}", "time",
-				(json_int_t)(clock_wall_us() / 1000), "proxies",
-				(int)json_object_size(now), "pools",
-				top_pools(local_report(&q), traffic), "hot", top_hot(t), "slow",
-				top_list(t, "slow", "at_ms"));
-		top_add_usage(out, usage);
+		top_set_pools(out, local_report(&q, &out->status));
+		out->doc =
+		    json_pack("{s:I, s:i, s:o, s:o}", "time", (json_int_t)(clock_wall_us() / 1000),
+			      "proxies", (int)json_object_size(now), "hot", top_hot(t), "slow",
+			      top_list(t, "slow", "at_ms"));
+		top_add_usage(out->doc, usage);
 		json_decref(usage);
 		json_decref(traffic);
 	}
 	json_decref(t->before);
 	t->before = now;
 	t->before_us = now_us;
-	return out;
+	return out->doc != NULL ? CTL_OK : CTL_AWAY;
 }
 
 /* --- what the fleet says ------------------------------------------------------------------- */
 
-/* The pools of the tree, in the form of local_report(). */
-static enum ctl_exit fleet_report(struct top *t, const json_t *traffic, json_t **out)
+static enum ctl_exit fleet_read(struct top *t, struct top_frame *out)
 {
+	json_t *told = NULL;
 	struct pool_views views = { 0 };
-	enum ctl_exit e = views_read(t->ctl, t->pool, REPORT_PARTS, &views);
-	if (e == CTL_OK) e = ctl_exit_of(report_of(t->ctl->client, &views, out), "agents");
-	json_t *servers = json_array();
-	for (uint32_t i = 0; e == CTL_OK && i < views.count; i++) {
-		const json_t *status = json_array_get(json_object_get(*out, "pools"), i);
-		json_array_append_new(servers,
-				      servers_json(&views.items[i], traffic, status, t->shares));
-	}
-	json_object_set_new(*out, "servers", servers);
-	views_fini(&views);
-	return e;
-}
-
-static enum ctl_exit fleet_read(struct top *t, json_t **out)
-{
-	json_t *told = NULL, *report = NULL;
 	enum ctl_exit e = fleet_query(t->ctl, &t->fleet, &told);
 	const json_t *traffic = json_object_get(told, "traffic"),
 		     *usage = json_object_get(told, "usage");
-	if (e == CTL_OK) e = fleet_report(t, traffic, &report);
+	if (e == CTL_OK) e = views_read(t->ctl, t->pool, REPORT_PARTS, &views);
+	if (e == CTL_OK)
+		e = ctl_exit_of(tree_status_of(t->ctl->client, &views, &out->status), "agents");
 	if (e == CTL_OK) {
-		*out = json_pack(
-		    "{s:I, s:i, s:O, s:o, s:O, s:O}", "time", (json_int_t)(clock_wall_us() / 1000),
+		top_set_pools(out, tree_status_servers(&out->status, &views, traffic, &t->shares));
+		out->doc = json_pack(
+		    "{s:I, s:i, s:O, s:O, s:O}", "time", (json_int_t)(clock_wall_us() / 1000),
 		    "proxies", (int)json_array_size(json_object_get(usage, "proxies")), "hosts",
-		    json_object_get(told, "hosts"), "pools",
-		    top_pools(json_incref(report), traffic), "hot", json_object_get(usage, "hot"),
-		    "slow", json_object_get(usage, "slow"));
-		top_add_usage(*out, usage);
+		    json_object_get(told, "hosts"), "hot", json_object_get(usage, "hot"), "slow",
+		    json_object_get(usage, "slow"));
+		top_add_usage(out->doc, usage);
 	}
-	json_decref(report);
+	views_fini(&views);
 	json_decref(told);
 	return e;
 }
@@ -248,10 +207,10 @@ static void picture_end(const struct picture *p)
 	fflush(stdout);
 }
 
-static void draw(struct picture *p, enum out_color color, const char *format, ...)
+static void draw(struct picture *p, enum verdict_color color, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static void draw(struct picture *p, enum out_color color, const char *format, ...)
+static void draw(struct picture *p, enum verdict_color color, const char *format, ...)
 {
 	char *text = NULL;
 	unsigned width = 0;
@@ -270,20 +229,20 @@ static void draw(struct picture *p, enum out_color color, const char *format, ..
 }
 
 /* "0.35", or "-". */
-static const char *ms_text(const json_t *us, char out[16])
+static const char *ms_text(struct maybe_integer us, char out[16])
 {
-	if (json_is_integer(us)) snprintf(out, 16, "%.2f", (double)json_integer_value(us) / 1000);
+	if (us.is_known) snprintf(out, 16, "%.2f", (double)us.value / 1000);
 	else snprintf(out, 16, "-");
 	return out;
 }
 
 /* "out 5 min": since when, as far as that is known. */
-static const char *state_text(const json_t *server, char out[32])
+static const char *state_text(const struct server_status *server, char out[32])
 {
-	const char *state = out_string(server, "state");
-	json_int_t since_ms = out_integer(server, "since");
+	const char *state = server_standing_words[server->state];
+	json_int_t since_ms = server->since_ms;
 	long long s = ((json_int_t)(clock_wall_us() / 1000) - since_ms) / 1000;
-	if (since_ms == 0 || strcmp(state, "out") != 0) snprintf(out, 32, "%.20s", state);
+	if (since_ms == 0 || server->state != STANDING_OUT) snprintf(out, 32, "%.20s", state);
 	else if (s < 120) snprintf(out, 32, "%.10s %lld s", state, s);
 	else if (s < 7200) snprintf(out, 32, "%.10s %lld min", state, s / 60);
 	else snprintf(out, 32, "%.10s %lld h", state, s / 3600);
@@ -300,41 +259,36 @@ struct layout {
 	bool has_p99, has_weight, has_bytes;
 };
 
-/* Where its requests go now. */
-static const char *address_in_use(const json_t *server)
+static const char *address_in_use(const struct server_status *s)
 {
-	const char *primary = out_string(server, "primary");
-	return *primary != '\0' ? primary : out_string(server, "address");
+	return text_or(server_address_in_use(s), s->address);
 }
 
 /* A server with a pod is named by its address, which has a column already. The end of a pod's name
  * has its number, so a long name loses its beginning. */
-static const char *name_in(int width, const json_t *server)
+static const char *name_in(int width, const struct server_status *server)
 {
-	const char *pod = out_string(server, "pod");
+	const char *pod = text_or(server->pod, "");
 	const size_t n = strlen(pod);
-	if (n == 0) return out_string(server, "server");
+	if (n == 0) return server->server;
 	return n > (size_t)width ? pod + n - (size_t)width : pod;
 }
 
-static struct layout layout_of(const struct picture *p, const json_t *servers)
+static struct layout layout_of(const struct picture *p, const struct server_list *pool)
 {
 	/* With blanks. The other columns include a state of ten characters. */
 	enum { OTHER_COLUMNS = 47, P99_COLUMNS = 7, WEIGHT_COLUMNS = 7, BYTES_COLUMNS = 14 };
 	struct layout l = { .name = (int)strlen("SERVER"), .address = (int)strlen("ADDRESS") };
 	int pod = 0;
-	size_t i;
-	const json_t *s;
-	json_array_foreach (servers, i, s) {
-		l.has_slots = json_object_get(s, "slots") != NULL;
-		const int name = (int)strnlen(out_string(s, "server"),
-					      l.has_slots ? SHARD_WIDTH_MAX : NAME_WIDTH_MAX);
+	array_each (s, pool->servers) {
+		l.has_slots = s->has_slots;
+		const int name =
+		    (int)strnlen(s->server, l.has_slots ? SHARD_WIDTH_MAX : NAME_WIDTH_MAX);
 		const int address =
 		    l.has_slots ? 0 : (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
 		if (name > l.name) l.name = name;
 		if (address > l.address) l.address = address;
-		if ((int)strlen(out_string(s, "pod")) > pod)
-			pod = (int)strlen(out_string(s, "pod"));
+		if (s->pod != NULL && (int)strlen(s->pod) > pod) pod = (int)strlen(s->pod);
 	}
 	const int pod_room = (int)p->columns - l.address - OTHER_COLUMNS;
 	if (pod > pod_room) pod = pod_room;
@@ -346,34 +300,38 @@ static struct layout layout_of(const struct picture *p, const json_t *servers)
 	return l;
 }
 
-static void draw_server(struct picture *p, const struct layout *l, const json_t *s)
+static struct figure_words bytes_text(struct maybe_integer bytes)
 {
-	const json_t *traffic = json_object_get(s, "traffic");
-	const json_t *share = json_object_get(s, "share_percent");
+	return figure_bytes((double)bytes.value);
+}
+
+static void draw_server(struct picture *p, const struct layout *l, const struct server_status *s)
+{
+	static const struct server_traffic none = { 0 };
+	const struct server_traffic *traffic = s->traffic != NULL ? s->traffic : &none;
+	const struct traffic_rates *r = &traffic->rates;
 	char ms[16], percent[16] = "-", state[32], weight[24] = "";
 	char p99[24] = "", bytes[24] = "", slots[24];
-	snprintf(slots, sizeof(slots), "%lld", (long long)out_integer(s, "slots"));
-	if (l->has_p99)
-		snprintf(p99, sizeof(p99), " %6s",
-			 ms_text(json_object_get(traffic, "recent_p99_us"), ms));
+	snprintf(slots, sizeof(slots), "%lld", (long long)s->slots);
+	if (l->has_p99) snprintf(p99, sizeof(p99), " %6s", ms_text(r->recent_p99_us, ms));
 	if (l->has_bytes)
 		snprintf(bytes, sizeof(bytes), " %6.6s %6.6s",
-			 figure_bytes(figure_of(traffic, "request_bytes_per_s")).text,
-			 figure_bytes(figure_of(traffic, "response_bytes_per_s")).text);
-	if (json_is_real(share)) snprintf(percent, sizeof(percent), "%.1f", json_real_value(share));
-	if (l->has_weight)
-		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
-	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
+			 bytes_text(r->request_bytes_per_s).text,
+			 bytes_text(r->response_bytes_per_s).text);
+	if (s->share_percent.is_known)
+		snprintf(percent, sizeof(percent), "%.1f", s->share_percent.value);
+	if (l->has_weight) snprintf(weight, sizeof(weight), " %6lld", (long long)s->weight);
+	draw(p, s->state == STANDING_UP ? COLOR_NONE : COLOR_RED,
 	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
 	     name_in(l->name, s), l->address, l->address, l->has_slots ? slots : address_in_use(s),
-	     weight, percent, (long long)out_integer(traffic, "requests_per_s"),
-	     (long long)out_integer(traffic, "errors_per_s"),
-	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,
-	     (long long)out_integer(traffic, "connections"), state_text(s, state));
+	     weight, percent, (long long)r->requests_per_s.value, (long long)r->errors_per_s.value,
+	     ms_text(r->latency_us, ms), p99, bytes, (long long)traffic->connections.value,
+	     state_text(s, state));
 }
 
 /* A long text goes on in the next line, as it may end in a command. */
-static void draw_wrapped(struct picture *p, const char *word, const char *text)
+static void draw_wrapped(struct picture *p, enum verdict_color color, const char *word,
+			 const char *text)
 {
 	enum { INDENT = 10, ROOM_MIN = 20 };
 	const size_t room = p->columns > INDENT + ROOM_MIN ? p->columns - INDENT : ROOM_MIN;
@@ -381,115 +339,77 @@ static void draw_wrapped(struct picture *p, const char *word, const char *text)
 		size_t n = strlen(text);
 		const char *blank = n > room ? memrchr(text, ' ', room + 1) : NULL;
 		if (blank != NULL) n = (size_t)(blank - text);
-		draw(p, COLOR_RED, "%-*s%.*s", INDENT, word, (int)n, text);
+		draw(p, color, "%-*s%.*s", INDENT, word, (int)n, text);
 		text += n + (blank != NULL);
 	}
 }
 
-enum { LINES_MAX = 5 }; /* of a pool's problems */
+enum { LINES_MAX = 8 }; /* of a pool's verdict */
 
-static void draw_problems(struct picture *p, const json_t *pool)
+/* The first line of a pool that is OK only counts its servers, so it is left out. */
+static size_t verdict_rows(const struct status_verdict *v)
 {
-	const char *word = out_string(json_object_get(pool, "health"), "word");
-	size_t i;
-	const json_t *line;
-	json_array_foreach (json_object_get(pool, "problems"), i, line)
-		if (i < LINES_MAX) draw_wrapped(p, i == 0 ? word : "", json_string_value(line));
+	const size_t count = v->lines.count - (v->word == WORD_OK);
+	return count < LINES_MAX ? count : LINES_MAX;
 }
 
-static bool is_drawn_as_problem(const json_t *pool, const json_t *line)
+static void draw_verdict(struct picture *p, const struct status_verdict *v)
 {
-	for (size_t i = 0; i < LINES_MAX; i++)
-		if (json_equal(json_array_get(json_object_get(pool, "problems"), i), line))
-			return true;
-	return false;
+	const bool is_ok = v->word == WORD_OK;
+	for (size_t i = 0; i < verdict_rows(v); i++)
+		draw_wrapped(p, is_ok ? COLOR_YELLOW : verdict_word_color(v->word),
+			     i == 0 && !is_ok ? verdict_word_text(v->word) : "",
+			     v->lines.items[i + is_ok]);
 }
 
-static void draw_gutter(struct picture *p, const json_t *pool)
-{
-	const json_t *line;
-	size_t i;
-	for (enum gutter_condition kind = GUTTER_AWAY; kind <= GUTTER_WARNING; kind++) {
-		json_t *lines = gutter_report_lines(pool, kind);
-		json_array_foreach (lines, i, line)
-			if (i < LINES_MAX && !is_drawn_as_problem(pool, line))
-				draw_wrapped(p, "", json_string_value(line));
-		json_decref(lines);
-	}
-}
-
-/* The problems of a pool have these lines already. */
-static void draw_slow_servers(struct picture *p, const json_t *pool)
-{
-	if (json_object_get(pool, "problems") != NULL) return;
-	json_t *lines = pool_slowness_lines(pool), *line;
-	size_t i;
-	json_array_foreach (lines, i, line)
-		draw_wrapped(p, i == 0 ? "SLOW" : "", json_string_value(line));
-	json_decref(lines);
-}
-
-static void draw_local_cache(struct picture *p, const json_t *cache)
+static void draw_local_cache(struct picture *p, const struct local_cache_traffic *cache)
 {
 	char hits[32] = "no reads";
 	if (cache == NULL) return;
-	if (json_is_integer(json_object_get(cache, "hit_percent")))
-		snprintf(hits, sizeof(hits), "%.0f %% hits", figure_of(cache, "hit_percent"));
+	if (cache->hit_percent.is_known)
+		snprintf(hits, sizeof(hits), "%lld %% hits", (long long)cache->hit_percent.value);
 	draw(p, COLOR_NONE, "local cache: %s, saves %.0f reads/s and %s/s, uses %s of %s", hits,
-	     figure_of(cache, "hits_per_s"),
-	     figure_bytes(figure_of(cache, "saved_bytes_per_s")).text,
-	     figure_bytes(figure_of(cache, "bytes")).text,
-	     figure_bytes(figure_of(cache, "limit_bytes")).text);
+	     cache->hits_per_s, figure_bytes(cache->saved_bytes_per_s).text,
+	     figure_bytes(cache->bytes).text, figure_bytes(cache->limit_bytes).text);
 }
 
-/* The problems of a pool have the lines about a Cluster already. */
-static void draw_cluster(struct picture *p, const json_t *pool)
+static void draw_cluster(struct picture *p, const struct cluster_report *cluster)
 {
-	const json_t *cluster = json_object_get(pool, "cluster"), *line;
-	size_t i;
-	if (cluster == NULL || json_object_get(pool, "problems") != NULL) return;
-	json_t *sum = cluster_report_sum(cluster);
-	draw(p, COLOR_NONE, "%s", json_string_value(sum));
-	json_decref(sum);
-	for (enum cluster_condition kind = CLUSTER_AT_RISK; kind <= CLUSTER_WARNING; kind++) {
-		json_t *lines = cluster_report_lines(cluster, kind);
-		json_array_foreach (lines, i, line)
-			draw(p, COLOR_YELLOW, "%s", json_string_value(line));
-		json_decref(lines);
-	}
+	struct arena a = { 0 };
+	if (cluster != NULL) draw(p, COLOR_NONE, "%s", cluster_summary(&a, cluster));
+	arena_fini(&a);
 }
 
-static void draw_pool(struct picture *p, const json_t *pool)
+static void draw_pool(struct picture *p, const struct server_list *pool)
 {
-	size_t i;
-	const json_t *s, *hits = json_object_get(pool, "hit_percent");
-	char ms[16], found[24] = "no reads";
-	json_int_t clients = out_integer(pool, "clients");
-	if (json_is_integer(hits))
-		snprintf(found, sizeof(found), "%lld %% hits", (long long)json_integer_value(hits));
+	const struct pool_traffic *t = &pool->traffic;
+	char ms[16], p99[16], found[32] = "no reads";
+	if (t->hit_percent.is_known)
+		snprintf(found, sizeof(found), "%lld %% hits", (long long)t->hit_percent.value);
 	draw(p, COLOR_NONE, "%s", "");
 	draw(p, COLOR_NONE, "%.20s: %lld requests/s, %s, %s ms, %lld errors/s, %lld client%s",
-	     out_string(pool, "pool"), (long long)out_integer(pool, "requests_per_s"), found,
-	     ms_text(json_object_get(pool, "latency_us"), ms),
-	     (long long)out_integer(pool, "errors_per_s"), (long long)clients,
-	     clients == 1 ? "" : "s");
-	char p99[16];
+	     pool->pool, (long long)t->rates.requests_per_s.value, found,
+	     ms_text(t->rates.latency_us, ms), (long long)t->rates.errors_per_s.value,
+	     (long long)t->clients.value, t->clients.value == 1 ? "" : "s");
 	draw(p, COLOR_NONE, "%s/s in, %s/s out; in the last minute P50 %s ms, P99 %s ms",
-	     figure_bytes(figure_of(pool, "request_bytes_per_s")).text,
-	     figure_bytes(figure_of(pool, "response_bytes_per_s")).text,
-	     ms_text(json_object_get(pool, "recent_p50_us"), ms),
-	     ms_text(json_object_get(pool, "recent_p99_us"), p99));
-	draw_local_cache(p, json_object_get(pool, "local_cache"));
-	draw_cluster(p, pool);
-	draw_problems(p, pool);
-	draw_gutter(p, pool);
-	draw_slow_servers(p, pool);
-	const struct layout l = layout_of(p, json_object_get(pool, "servers"));
+	     bytes_text(t->rates.request_bytes_per_s).text,
+	     bytes_text(t->rates.response_bytes_per_s).text, ms_text(t->rates.recent_p50_us, ms),
+	     ms_text(t->rates.recent_p99_us, p99));
+	draw_local_cache(p, t->local_cache);
+	draw_cluster(p, pool->status->cluster);
+	draw_verdict(p, &pool->status->verdict);
+	const struct layout l = layout_of(p, pool);
 	draw(p, COLOR_NONE, "%-*s %-*s%s %6s %7s %6s %6s%s%s %5s %s", l.name, "SERVER", l.address,
 	     l.has_slots ? "SLOTS" : "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S",
 	     "ERR/S", "MS", l.has_p99 ? "    P99" : "", l.has_bytes ? "   IN/S  OUT/S" : "",
 	     "CONNS", "STATE");
-	json_array_foreach (json_object_get(pool, "servers"), i, s) draw_server(p, &l, s);
+	array_each (s, pool->servers) draw_server(p, &l, s);
+}
+
+static const char *member_ms(const json_t *e, const char *key, char out[16])
+{
+	const json_t *us = json_object_get(e, key);
+	return ms_text((struct maybe_integer){ json_is_integer(us), json_integer_value(us) }, out);
 }
 
 /* "POOL SERVER", or only the pool. */
@@ -545,7 +465,7 @@ static void draw_command(struct picture *p, const json_t *e)
 {
 	char mean[16];
 	draw(p, COLOR_NONE, "%-16.16s %8s %8s %8.1f  %s", out_string(e, "pool"),
-	     figure_rate(figure_of(e, "per_s")).text, ms_text(json_object_get(e, "mean_us"), mean),
+	     figure_rate(figure_of(e, "per_s")).text, member_ms(e, "mean_us", mean),
 	     figure_of(e, "time_us_per_s") / 1000, out_string(e, "command"));
 }
 
@@ -554,8 +474,7 @@ static void draw_slow(struct picture *p, const json_t *e)
 	char at[32], took[16], server[16], place[64], host[64], more[40];
 	out_time((uint64_t)out_integer(e, "at_ms"), at);
 	draw(p, COLOR_NONE, "%-8s %8s %8s  %-16.16s %s%s %s%s%s%s", strlen(at) > 11 ? at + 11 : at,
-	     ms_text(json_object_get(e, "took_us"), took),
-	     ms_text(json_object_get(e, "server_us"), server), place_text(e, place),
+	     member_ms(e, "took_us", took), member_ms(e, "server_us", server), place_text(e, place),
 	     host_text(e, host), out_string(e, "command"), out_string(e, "key"),
 	     more_keys_text(e, more), *out_string(e, "error") != '\0' ? ": " : "",
 	     out_string(e, "error"));
@@ -627,24 +546,22 @@ static void draw_title(struct picture *p, const json_t *doc)
 
 /* The tables come last, but many servers must not push them off the screen. They get up to half of
  * it, or what the pools leave. */
-static void top_draw(const json_t *doc, bool live)
+static void top_draw(const struct top_frame *f, bool live)
 {
 	enum { POOL_ROWS = 4 }; /* beside those of its servers */
 	struct picture p = picture_begin(live);
-	const json_t *pools = json_object_get(doc, "pools"), *pool;
+	const json_t *doc = f->doc;
 	const unsigned rows = p.rows;
 	size_t i, most = live ? TOP_LINES_LIVE : TOP_LINES, above = 2;
-	json_array_foreach (pools, i, pool)
-		above += POOL_ROWS + json_array_size(json_object_get(pool, "servers")) +
-			 (json_object_get(pool, "local_cache") != NULL) +
-			 (json_object_get(pool, "cluster") != NULL) +
-			 json_object_size(json_object_get(pool, "slow_servers"));
+	array_each (pool, f->pools)
+		above += POOL_ROWS + pool->servers.count + (pool->traffic.local_cache != NULL) +
+			 (pool->status->cluster != NULL) + verdict_rows(&pool->status->verdict);
 	if (above > rows / 2) above = rows / 2;
 	while (rows > 0 && most > 1 && above + rows_below(doc, most) > rows) most--;
 	const unsigned below = rows_below(doc, most);
 	draw_title(&p, doc);
 	if (rows > below + POOL_ROWS + 2) p.rows = rows - below;
-	json_array_foreach (pools, i, pool) draw_pool(&p, pool);
+	array_each (pool, f->pools) draw_pool(&p, pool);
 	if (p.rows > 0 && p.drawn >= p.rows) p.drawn = p.rows - 1;
 	p.rows = rows;
 	for (i = 0; i < TABLES; i++) draw_table(&p, &tables[i], doc, most);
@@ -658,22 +575,21 @@ static void top_draw(const json_t *doc, bool live)
 
 static enum ctl_exit top_show(struct top *t, bool live, bool once)
 {
-	json_t *doc = t->of_fleet ? NULL : top_read(t);
-	const enum ctl_exit e = t->of_fleet ? fleet_read(t, &doc) : CTL_OK;
-	if (e != CTL_OK) return e;
-	if (doc == NULL) return CTL_AWAY;
-	if (t->pool != NULL && json_array_size(json_object_get(doc, "pools")) == 0) {
+	struct top_frame f = { 0 };
+	enum ctl_exit e = t->of_fleet ? fleet_read(t, &f) : top_read(t, &f);
+	if (e == CTL_OK && t->pool != NULL && f.pools.count == 0) {
 		ctl_say("no proxy here has a pool '%s'", t->pool);
-		json_decref(doc);
-		return CTL_REFUSED;
+		e = CTL_REFUSED;
 	}
-	if (t->ctl->json && once) out_json(doc);
-	else if (t->ctl->json) out_json_line(doc);
-	else {
-		top_draw(doc, live);
-		json_decref(doc);
+	if (e == CTL_OK && t->ctl->json) {
+		json_object_set_new(f.doc, "pools", server_lists_json(f.pools));
+		(once ? out_json : out_json_line)(json_incref(f.doc));
+	} else if (e == CTL_OK) {
+		top_draw(&f, live);
 	}
-	return CTL_OK;
+	json_decref(f.doc);
+	fleet_status_fini(&f.status);
+	return e;
 }
 
 static enum ctl_exit top_run(struct ctl *c, const struct args *a)
@@ -691,7 +607,6 @@ static enum ctl_exit top_run(struct ctl *c, const struct args *a)
 		return CTL_USAGE;
 	}
 	follow_begin();
-	t.shares = json_object();
 	if (!t.of_fleet) fleet_query_paths(c, socket, &t.paths);
 	t.before = top_ask(&t, "stats.show", &why);
 	t.before_us = clock_now_us();
@@ -708,7 +623,7 @@ static enum ctl_exit top_run(struct ctl *c, const struct args *a)
 	}
 	keyboard_close(&keys);
 	fleet_usage_end(&t.fleet, c->client);
-	json_decref(t.shares);
+	share_cache_fini(&t.shares);
 	json_decref(t.before);
 	client_names_fini(&t.paths);
 	return e;

@@ -15,7 +15,7 @@
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
-#include "common/model/usage/cluster_report.h"
+#include "common/model/status/cluster_report.h"
 #include "common/ring/slot.h"
 
 /* --- one ring ------------------------------------------------------------------------------ */
@@ -341,29 +341,34 @@ static void trace_print(const struct pool_view *v, const json_t *doc)
 static void trace_show_primary(struct ctl *c, const struct pool_view *v, const json_t *doc)
 {
 	static const char *const rings[] = { "current", "spec" };
-	json_t *copies = replica_status(c->client, v);
+	struct arena a = { 0 };
+	const struct shard_statuses shards = replica_status(c->client, &a, v);
 	for (size_t i = 0; i < sizeof(rings) / sizeof(rings[0]); i++) {
 		json_t *trace = json_object_get(doc, rings[i]);
-		const json_t *report = json_object_get(copies, out_string(trace, "server"));
-		if (report != NULL && json_object_get(trace, "by") == NULL)
-			json_object_set(trace, "address", json_object_get(report, "primary"));
+		const struct shard_status *shard = array_find(shards, out_string(trace, "server"));
+		if (shard != NULL && json_object_get(trace, "by") == NULL)
+			json_object_set_new(trace, "address",
+					    json_pack("s?", text_or(shard->primary, NULL)));
 	}
-	json_decref(copies);
+	arena_fini(&a);
 }
 
 /* The tree has only the seeds of a Redis Cluster. The hosts report which shard has a slot. */
 static void trace_show_shard(struct ctl *c, const struct pool_view *v, const json_t *doc)
 {
 	static const char *const keys[] = { "server", "home", "address" };
-	json_t *trace = json_object_get(doc, "current"), *hosts = NULL;
+	json_t *trace = json_object_get(doc, "current");
+	struct arena a = { 0 };
+	struct host_statuses hosts;
+	struct cluster_report report;
 	if (json_object_get(trace, "slot") == NULL) return;
-	hosts_read(c->client, 0, &hosts);
-	json_t *report = cluster_report_of_hosts(hosts, v->name);
-	const json_t *shard = cluster_report_owner(report, (uint32_t)out_integer(trace, "slot"));
+	hosts_read(c->client, &a, 0, &hosts);
+	READ_AS(cluster_report, &a, hosts_cluster_report(&a, hosts, v->name), &report);
+	const struct cluster_shard_report *shard =
+	    cluster_report_owner(&report, (uint32_t)out_integer(trace, "slot"));
 	for (size_t i = 0; shard != NULL && i < sizeof(keys) / sizeof(keys[0]); i++)
-		json_object_set(trace, keys[i], json_object_get(shard, "server"));
-	json_decref(report);
-	json_decref(hosts);
+		json_object_set_new(trace, keys[i], json_string(shard->server));
+	arena_fini(&a);
 }
 
 enum { TRACE_LOG_MAX = 10000 };

@@ -14,8 +14,8 @@
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/view/peak_query.h"
-#include "agent/view/status_json.h"
 #include "agent/view/status_text.h"
+#include "agent/view/tree_transition.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
@@ -26,14 +26,20 @@
 static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 {
 	struct pool_views views;
-	json_t *all = json_array();
+	struct arena arena = { 0 };
+	json_t *all = arena_hold(&arena, json_array());
+	bool has_any = false;
 	enum ctl_exit e = views_read(c, a->count > 0 ? a->operands[0] : NULL,
 				     VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views);
-	for (uint32_t i = 0; i < views.count; i++)
-		json_array_append_new(all, walk_json(&views.items[i]));
+	for (uint32_t i = 0; e == CTL_OK && i < views.count; i++) {
+		const struct transition_status *t = tree_transition_of(&arena, &views.items[i]);
+		if (c->json) json_array_append_new(all, JSON_OF(transition_status, t));
+		else tell_walk(t);
+		has_any |= t->is_running;
+	}
 	if (e == CTL_OK && c->json) out_json(json_incref(all));
-	else if (e == CTL_OK) tell_walks(all);
-	json_decref(all);
+	else if (e == CTL_OK && !has_any) out_line("no pool is in transition");
+	arena_fini(&arena);
 	views_fini(&views);
 	return e;
 }
@@ -143,23 +149,16 @@ static void tell_single_server(const struct pool_view *v)
 /* Say what an abort takes back, and what happens then. */
 static void abort_tell(const struct pool_view *v)
 {
-	json_t *walk = walk_json(v);
-	struct scratch text = { 0 };
-	tell_change(json_object_get(walk, "change"), &text);
-	scratch_printf(&text, " (");
-	tell_progress(walk, &text);
-	out_note("%s: this undoes: %.*s)", v->name, (int)text.n, text.p);
-	if (json_is_object(json_object_get(walk, "then"))) {
-		json_t *next = compare_servers(view_pool(v), v->spec->pool);
-		scratch_clear(&text);
-		tell_change(next, &text);
+	struct arena a = { 0 };
+	const struct transition_status *t = tree_transition_of(&a, v);
+	out_note("%s: this undoes: %s (%s)", v->name, server_diff_text(&a, t->change),
+		 transition_progress_text(&a, t));
+	if (t->then != NULL)
 		out_note("%s: the spec was edited since, so the next change begins afterwards: "
-			 "%.*s. To prevent that, first write into the spec what you want",
-			 v->name, (int)text.n, text.p);
-		json_decref(next);
-	}
-	scratch_fini(&text);
-	json_decref(walk);
+			 "%s. To prevent that, first write into the spec what you want",
+			 v->name,
+			 server_diff_text(&a, server_diff_of(&a, view_pool(v), v->spec->pool)));
+	arena_fini(&a);
 }
 
 static enum ctl_exit abort_view(struct ctl *c, const struct args *a, const struct pool_view *v)
@@ -303,13 +302,13 @@ static const char *skip_tell(const struct pool_view *v)
 		if (other != phase && !(t->back && other == PHASE_PREPARE)) return NULL;
 	}
 	if (phase == (t->back ? PHASE_DUAL_R : PHASE_DUAL)) {
-		json_t *walk = walk_json(v);
-		const json_t *left = json_object_get(json_object_get(walk, "job"), "left");
-		if (json_integer_value(left) > 0)
+		struct arena a = { 0 };
+		const struct job_status *job = tree_transition_of(&a, v)->report.job;
+		if (job != NULL && job->left.value > 0)
 			out_note("%s: about %lld keys are not moved yet, and become misses",
-				 v->name, (long long)json_integer_value(left));
+				 v->name, (long long)job->left.value);
 		else out_note("%s: the keys that are not moved yet become misses", v->name);
-		json_decref(walk);
+		arena_fini(&a);
 		return "skip-move";
 	}
 	if (phase != PHASE_DRAIN && phase != PHASE_DRAIN_R) return NULL;

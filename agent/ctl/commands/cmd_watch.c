@@ -98,20 +98,22 @@ static const char clear_screen[] = "\033[H\033[2J";
 /* *seen: what was drawn last. Without a terminal only news are printed. */
 static enum ctl_exit watch_draw(struct ctl *c, const char *pool, json_t **seen)
 {
-	json_t *doc;
+	struct fleet_status status;
 	char time[32];
-	enum ctl_exit e = report_read(c, pool, CLIENT_WATCH, &doc);
+	enum ctl_exit e = report_read(c, pool, CLIENT_WATCH, &status);
+	json_t *doc = JSON_OF(fleet_status, &status);
 	bool same = *seen != NULL && json_equal(*seen, doc);
 	if (e == CTL_OK && (out_is_terminal() || !same)) {
 		if (out_is_terminal()) fputs(clear_screen, stdout);
 		out_time(clock_wall_us() / 1000, time);
 		out_line("%s", time);
-		tell_report(doc);
+		tell_report(&status);
 		if (!out_is_terminal()) out_line("%s", "");
 		fflush(stdout);
 	}
 	json_decref(*seen);
 	*seen = doc;
+	fleet_status_fini(&status);
 	return e;
 }
 

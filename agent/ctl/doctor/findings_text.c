@@ -8,7 +8,7 @@ enum { NAMES_MAX = 4 }; /* the most server names to print in one sentence */
 
 static const struct {
 	const char *verdict, *label;
-	enum out_color color;
+	enum verdict_color color;
 	const char *text; /* printed after the label in a pool's heading */
 } styles[] = {
 	{ "in_place", "OK", COLOR_GREEN, "the keys are in place" },

@@ -8,7 +8,6 @@
 #include "agent/server/failure.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
-#include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
@@ -51,82 +50,73 @@ static void close_line(struct waiting *w)
 	w->line_is_open = false;
 }
 
-static bool is_moving(const json_t *pool)
+static bool is_moving(const struct pool_status *pool)
 {
-	return json_is_object(json_object_get(pool, "transition"));
+	return pool->transition != NULL;
 }
 
 /* True if the coordinator has applied the awaited spec. Usually applied_version shows this. But if
  * the awaited spec has the same text as the spec in force, there is nothing to apply, and
  * applied_version does not advance. In that case spec_in_force shows it. */
-static bool is_applied(const struct waiting *w, const json_t *pool)
+static bool is_applied(const struct waiting *w, const struct pool_status *pool)
 {
-	return out_integer(pool, "applied_version") >= w->spec_version ||
-	       (json_is_true(json_object_get(pool, "spec_in_force")) &&
-		out_integer(pool, "spec_version") >= w->spec_version);
+	return pool->tree.applied_version.value >= w->spec_version ||
+	       (pool->tree.spec_in_force && pool->tree.spec_version.value >= w->spec_version);
 }
 
-static void put_list(const json_t *texts, struct scratch *out)
+static void put_list(struct texts texts, struct scratch *out)
 {
-	const json_t *text;
-	size_t i;
-	json_array_foreach (texts, i, text)
-		if (json_is_string(text))
-			scratch_printf(out, "%s%s", i > 0 ? "; " : "", json_string_value(text));
+	array_each (text, texts) scratch_printf(out, "%s%s", text > texts.items ? "; " : "", *text);
 }
 
-static void put_transition(const struct waiting *w, const json_t *t, struct scratch *out)
+static void put_transition(const struct waiting *w, const struct transition_status *t,
+			   struct scratch *out)
 {
-	const json_t *obstacles = json_object_get(t, "obstacles");
-	if (json_is_true(json_object_get(t, "paused"))) {
+	if (t->paused) {
 		scratch_printf(out, "paused; %s; ", ADVISE(RESUME, .pool = w->pool));
-	} else if (json_array_size(obstacles) > 0) {
+	} else if (t->report.obstacles.count > 0) {
 		scratch_puts(out, SLICE("waits: "));
-		put_list(obstacles, out);
+		put_list(t->report.obstacles, out);
 		scratch_puts(out, SLICE("; "));
 	}
-	if (strcmp(out_string(t, "goal"), "back") == 0) scratch_puts(out, SLICE("undoing: "));
-	tell_change(json_object_get(t, "change"), out);
-	scratch_puts(out, SLICE("   "));
-	tell_progress(t, out);
+	struct arena a = { 0 };
+	scratch_printf(out, "%s", transition_sentence(&a, t));
+	arena_fini(&a);
 }
 
 /* Append to `out` what the change is waiting for, and return the status word to print before it.
  * `twinringctl status` prints a similar line for the pool. That line is not reused here, because it
  * may describe a problem that is unrelated to the change. */
-static const char *put_reason(const struct waiting *w, const json_t *report, const json_t *pool,
-			      struct scratch *out)
+static const char *put_reason(const struct waiting *w, const struct fleet_status *report,
+			      const struct pool_status *pool, struct scratch *out)
 {
-	const json_t *t = json_object_get(pool, "transition");
-	const json_t *blocked = json_object_get(pool, "blocked_on");
-	if (*out_string(report, "coordinator") == '\0' &&
-	    (is_moving(pool) || !is_applied(w, pool))) {
+	const struct transition_status *t = pool->transition;
+	if (!text_is_set(report->coordinator) && (is_moving(pool) || !is_applied(w, pool))) {
 		scratch_puts(out, SLICE("waits for a coordinator: no agent coordinates"));
 	} else if (is_moving(pool)) {
 		put_transition(w, t, out);
-		return json_is_true(json_object_get(t, "paused")) ? "PAUSED" : "MOVING";
-	} else if (json_array_size(blocked) > 0) {
+		return t->paused ? "PAUSED" : "MOVING";
+	} else if (pool->tree.blocked_on.count > 0) {
 		scratch_puts(out, SLICE("waits for: "));
-		put_list(blocked, out);
-	} else if (strcmp(out_string(pool, "state"), "new") == 0 &&
-		   json_array_size(json_object_get(pool, "warnings")) > 0) {
+		put_list(pool->tree.blocked_on, out);
+	} else if (pool->state == SPEC_NEW && pool->warnings.count > 0) {
 		scratch_puts(out, SLICE("waits: ")); /* the pool waits for DNS to name a server */
-		put_list(json_object_get(pool, "warnings"), out);
+		put_list(pool->warnings, out);
 	} else if (is_applied(w, pool)) {
 		scratch_puts(out, SLICE("waits for the hosts to apply it"));
 	} else {
-		const char *problem = out_string(pool, "server_problem");
+		const char *problem = pool->tree.server_problem;
 		scratch_printf(out, "waits for the coordinator, %s, to pick up the spec%s%s",
-			       out_string(report, "coordinator"), *problem != '\0' ? ": " : "",
-			       problem);
+			       report->coordinator, *problem != '\0' ? ": " : "", problem);
 	}
 	return "WAITING";
 }
 
-static void tell(struct waiting *w, const json_t *report, const json_t *pool)
+static void tell(struct waiting *w, const struct fleet_status *report,
+		 const struct pool_status *pool)
 {
 	struct scratch text = { 0 };
-	const char *phase = out_string(json_object_get(pool, "transition"), "phase");
+	const char *phase = is_moving(pool) ? pool->transition->phase : "";
 	const bool is_due = clock_now_us() - w->told_us >= LINE_US;
 	const bool draws = out_is_terminal() && !w->is_quiet;
 	if (!draws && !is_due && (w->is_quiet || strcmp(w->phase, phase) == 0)) return;
@@ -152,9 +142,9 @@ static void tell(struct waiting *w, const json_t *report, const json_t *pool)
 
 /* True if a pin has not taken effect yet. A pin is an operator's order to keep a server in or out
  * of the ring. The coordinator applies the spec first, and the pins afterwards. */
-static bool awaits_pins(const json_t *pool)
+static bool awaits_pins(const struct pool_status *pool)
 {
-	return json_array_size(json_object_get(pool, "pins_pending")) > 0;
+	return pool->tree.pins_pending.count > 0;
 }
 
 /* True if the change is in force and all hosts have applied it. In addition, all pins must have
@@ -162,18 +152,16 @@ static bool awaits_pins(const json_t *pool)
  *
  * These conditions are dropped once the change has been in force for FOLLOW_US, so that a silent
  * host cannot block the command. */
-static bool is_done(struct waiting *w, const json_t *pool)
+static bool is_done(struct waiting *w, const struct pool_status *pool)
 {
-	const char *state = out_string(pool, "state");
 	if (is_moving(pool) || !is_applied(w, pool)) return false;
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
 	/* The coordinator first writes the pool's state, and then its status report. In between, an
 	 * "ok" in the report still refers to the previous spec. */
-	const bool is_old = json_is_integer(json_object_get(pool, "reported_version")) &&
-			    (out_integer(pool, "reported_version") < w->spec_version ||
-			     json_is_false(json_object_get(pool, "is_step_reported")));
-	const bool is_followed =
-	    !is_old && (strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0);
+	const bool is_old =
+	    pool->tree.reported_version.is_known &&
+	    (pool->tree.reported_version.value < w->spec_version || !pool->tree.is_step_reported);
+	const bool is_followed = !is_old && (pool->state == SPEC_OK || pool->state == SPEC_UNDONE);
 	return (is_followed && !pool_awaits_return(pool) && !awaits_pins(pool)) ||
 	       clock_now_us() - w->applied_us > FOLLOW_US;
 }
@@ -201,38 +189,38 @@ static bool has_wanted_instances(const struct waiting *w)
 /* True if the transition is blocked because a server has a search index, so that an operator must
  * decide how to go on. The awaited spec may contain that decision, so the result is false until the
  * spec is applied. */
-static bool awaits_operator(const struct waiting *w, const json_t *pool)
+static bool awaits_operator(const struct waiting *w, const struct pool_status *pool)
 {
-	const json_t *job = json_object_get(json_object_get(pool, "transition"), "job");
-	return w->server == NULL && failure_server_in(job, FAILURE_INDEX) != NULL &&
-	       is_applied(w, pool);
+	const struct job_status *job = is_moving(pool) ? pool->transition->report.job : NULL;
+	return w->server == NULL && job != NULL &&
+	       failure_server_in(job->document, FAILURE_INDEX) != NULL && is_applied(w, pool);
 }
 
-static void put_decision(const json_t *t, struct scratch *out)
+static void put_decision(const struct transition_status *t, struct scratch *out)
 {
 	scratch_puts(out, SLICE("no longer waiting, as the change needs your decision: "));
-	put_list(json_object_get(t, "obstacles"), out);
+	put_list(t->report.obstacles, out);
 	scratch_puts(out, SLICE("; "));
-	put_list(json_object_get(t, "way_out"), out);
+	put_list(t->report.way_out, out);
 }
 
 /* If the wait has failed, print the reason and return true. */
-static bool has_failed(struct waiting *w, const json_t *pool)
+static bool has_failed(struct waiting *w, const struct pool_status *pool)
 {
 	struct scratch why = { 0 };
-	const json_t *rejected = json_object_get(pool, "rejected");
-	const json_t *problem = json_object_get(pool, "problem");
-	const char *state = out_string(pool, "state");
-	if (json_is_object(rejected) && (!is_moving(pool) || w->server != NULL))
-		scratch_printf(&why, "the coordinator refused it: %s: %s",
-			       out_string(rejected, "where"), out_string(rejected, "why"));
-	else if (strcmp(state, "no spec") == 0 && !is_moving(pool))
+	const struct spec_problem *rejected = pool->tree.rejected;
+	const struct spec_problem *problem = pool->tree.problem;
+	if (rejected != NULL && (!is_moving(pool) || w->server != NULL))
+		scratch_printf(&why, "the coordinator refused it: %s: %s", rejected->where,
+			       rejected->why);
+	else if (pool->state == SPEC_MISSING && !is_moving(pool))
 		scratch_printf(&why, "its spec was deleted; %s",
 			       ADVISE(WRITE_SPEC_AGAIN, .pool = w->pool));
-	else if (strcmp(state, "broken") == 0 && clock_now_us() - w->whole_us > FOLLOW_US)
+	else if (pool->state == SPEC_BROKEN && clock_now_us() - w->whole_us > FOLLOW_US)
 		scratch_printf(&why, "no longer waiting: its state cannot be used: %s: %s",
-			       out_string(problem, "where"), out_string(problem, "why"));
-	else if (awaits_operator(w, pool)) put_decision(json_object_get(pool, "transition"), &why);
+			       problem != NULL ? problem->where : "",
+			       problem != NULL ? problem->why : "");
+	else if (awaits_operator(w, pool)) put_decision(pool->transition, &why);
 	else if (clock_now_us() - w->led_us > LEADERLESS_US)
 		scratch_puts(&why, SLICE("no longer waiting: no agent has coordinated for a "
 					 "minute. The spec stays, and is applied when one does"));
@@ -245,22 +233,22 @@ static bool has_failed(struct waiting *w, const json_t *pool)
 	return failed;
 }
 
-static enum ctl_exit finish(struct waiting *w, const json_t *pool)
+static enum ctl_exit finish(struct waiting *w, const struct pool_status *pool)
 {
 	struct scratch hosts = { 0 };
 	close_line(w);
-	put_list(json_object_get(pool, "blocked_on"), &hosts);
+	put_list(pool->tree.blocked_on, &hosts);
 	if (hosts.n > 0)
 		out_note("warning: %s: no longer waiting for hosts that have not applied the "
 			 "change: %.*s",
 			 w->pool, (int)hosts.n, hosts.p);
 	scratch_clear(&hosts);
-	put_list(json_object_get(pool, "pins_pending"), &hosts);
+	put_list(pool->tree.pins_pending, &hosts);
 	if (hosts.n > 0)
 		out_note("warning: %s: no longer waiting for pins that are not in force: %.*s",
 			 w->pool, (int)hosts.n, hosts.p);
 	scratch_fini(&hosts);
-	if (w->server != NULL || !json_is_true(json_object_get(pool, "aborted"))) return CTL_OK;
+	if (w->server != NULL || !pool->tree.aborted) return CTL_OK;
 	ctl_say("%s: the change was aborted; %s", w->pool, ADVISE(BEGIN_AGAIN, .pool = w->pool));
 	return CTL_FAILED;
 }
@@ -268,11 +256,11 @@ static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 /* Check the pool once. Sets *over_out if there is nothing more to wait for. */
 static enum ctl_exit poll_pool(struct waiting *w, bool *over_out)
 {
-	json_t *report;
+	struct fleet_status report;
 	enum ctl_exit e = report_read(w->ctl, w->pool, CLIENT_WATCH, &report);
-	const json_t *pool = json_array_get(json_object_get(report, "pools"), 0);
-	if (e != CTL_OK || *out_string(report, "coordinator") != '\0') w->led_us = clock_now_us();
-	if (strcmp(out_string(pool, "state"), "broken") != 0) w->whole_us = clock_now_us();
+	const struct pool_status *pool = report.pools.items;
+	if (e != CTL_OK || text_is_set(report.coordinator)) w->led_us = clock_now_us();
+	if (pool == NULL || pool->state != SPEC_BROKEN) w->whole_us = clock_now_us();
 	*over_out = e == CTL_OK;
 	if (e == CTL_OK && has_failed(w, pool)) {
 		e = CTL_FAILED;
@@ -282,9 +270,9 @@ static enum ctl_exit poll_pool(struct waiting *w, bool *over_out)
 		e = finish(w, pool);
 	} else if (e == CTL_OK) {
 		*over_out = false;
-		tell(w, report, pool);
+		tell(w, &report, pool);
 	}
-	json_decref(report);
+	fleet_status_fini(&report);
 	return e;
 }
 

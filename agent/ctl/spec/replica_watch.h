@@ -10,9 +10,10 @@
 
 #include "agent/ctl/ctl.h"
 
-/* Set *out to the server's entry in the report of replica_status(). *out is a new reference, or
- * NULL if the server has no replicas. */
-enum ctl_exit replica_watch_read(struct ctl *c, const char *pool, const char *server, json_t **out);
+/* Set *out to what replica_status() says of the server. It is empty if the server has no replicas.
+ */
+enum ctl_exit replica_watch_read(struct ctl *c, struct arena *a, const char *pool,
+				 const char *server, struct shard_status *out);
 
 /* Wait until the instance at `address` is in sync, and the server is protected: its primary could
  * die without losing an acknowledged write. If `address` is NULL, wait for all instances of the

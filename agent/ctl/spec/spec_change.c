@@ -32,7 +32,6 @@
 #include "agent/view/older_host.h"
 #include "agent/view/out.h"
 #include "agent/view/peak_query.h"
-#include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/memory.h"
@@ -452,14 +451,15 @@ static void draft_show(struct ctl *c, const struct draft *d, const char *path,
 	const struct pool_spec *from = view_goal(d->now);
 	if (from == NULL && d->now->spec != NULL) from = d->now->spec->pool;
 	json_t *diff = compare_pools(from, wanted->pool);
-	json_t *servers = from != NULL ? compare_servers(from, wanted->pool) : NULL;
+	struct arena a = { 0 };
 	if (c->json)
 		out_json(json_pack("{s:s, s:o, s:b, s:o, s:O, s:O*}", "path", path, "text",
 				   spec_show_json(c, scratch_slice(&d->text)), "written", 0, "cost",
 				   cost_json(&d->cost), "diff", diff, "peaks", d->peaks));
-	else if (compare_differs(servers)) compare_print(diff, NULL);
+	else if (from != NULL && !server_diff_is_empty(server_diff_of(&a, from, wanted->pool)))
+		compare_print(diff, NULL);
 	else spec_show_dry(c, path, scratch_slice(&d->text));
-	json_decref(servers);
+	arena_fini(&a);
 	json_decref(diff);
 }
 
@@ -468,8 +468,11 @@ static void draft_note(struct ctl *c, const struct draft *d, const struct spec *
 {
 	const struct pool_view *now = d->now;
 	struct scratch why = { 0 };
-	json_t *servers = now->spec != NULL ? compare_servers(now->spec->pool, wanted->pool) : NULL;
-	if (compare_differs(servers)) tell_change(servers, &why);
+	struct arena a = { 0 };
+	const struct server_diff *servers =
+	    now->spec != NULL ? server_diff_of(&a, now->spec->pool, wanted->pool) : NULL;
+	if (servers != NULL && !server_diff_is_empty(servers))
+		scratch_printf(&why, "%s", server_diff_text(&a, servers));
 	else if (d->change->how != NULL) scratch_printf(&why, "%s", d->change->how);
 	char *what = xasprintf("%s%s%.*s", d->change->done, why.n > 0 ? ": " : "", (int)why.n,
 			       why.n > 0 ? why.p : "");
@@ -477,7 +480,7 @@ static void draft_note(struct ctl *c, const struct draft *d, const struct spec *
 	history_note(c, now->name, (struct slice){ now->spec_node.data, now->spec_node.n },
 		     scratch_slice(&d->text), what);
 	free(what);
-	json_decref(servers);
+	arena_fini(&a);
 	scratch_fini(&why);
 }
 
@@ -571,16 +574,21 @@ static bool ring_is_undone(const struct pool_view *now, const struct spec *wante
 	return strcmp(id, undone) == 0;
 }
 
-/* Only the proxies know what clients send. `habit` is a member of the hosts' znodes. */
-static bool clients_have(struct ctl *c, const char *pool, const char *habit)
+enum client_habit { CONCATENATING_SCRIPTS, KEYS_BY_CHANCE };
+
+/* Only the proxies know what clients send. */
+static bool clients_have(struct ctl *c, const char *pool, enum client_habit habit)
 {
-	json_t *hosts = NULL, *host = NULL;
-	size_t i = 0;
+	struct arena a = { 0 };
+	struct host_statuses hosts = { 0 };
 	bool is_seen = false;
-	if (hosts_read(c->client, 0, &hosts) != STORE_OK) return false;
-	json_array_foreach (hosts, i, host)
-		is_seen |= json_object_get(json_object_get(host, habit), pool) != NULL;
-	json_decref(hosts);
+	if (hosts_read(c->client, &a, 0, &hosts) != STORE_OK) hosts.count = 0;
+	array_each (host, hosts) {
+		const json_t *pools = habit == KEYS_BY_CHANCE ? host->reports.keys_by_chance
+							      : host->reports.concatenating_scripts;
+		is_seen |= json_object_get(pools, pool) != NULL;
+	}
+	arena_fini(&a);
 	return is_seen;
 }
 
@@ -594,7 +602,7 @@ static bool draft_tell_dangers(struct ctl *c, const struct draft *d, const struc
 	pool_label_ring(wanted->pool, is);
 	if (strcmp(was, is) == 0) return false; /* the spec has this ring already */
 	const bool has_scripts = d->cost.store && d->cost.script_risk != NULL &&
-				 clients_have(c, d->now->name, "concatenating_scripts");
+				 clients_have(c, d->now->name, CONCATENATING_SCRIPTS);
 	if (has_scripts)
 		out_note("%s: clients run scripts that concatenate strings. Nothing is lost if "
 			 "these scripts build no key names",
@@ -607,7 +615,7 @@ static void tell_keys_by_chance(struct ctl *c, const char *pool, const struct po
 	if (wanted->protocol != PROTOCOL_REDIS || wanted->server_count < 2 ||
 	    wanted->keys_together == KEYS_TOGETHER_TAG)
 		return;
-	if (clients_have(c, pool, "keys_by_chance"))
+	if (clients_have(c, pool, KEYS_BY_CHANCE))
 		out_note(
 		    "warning: %s: clients have sent commands whose keys share a server only by "
 		    "chance. Where this change separates the keys, they will fail with "

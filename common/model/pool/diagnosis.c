@@ -12,7 +12,8 @@
 struct patient {
 	const struct diagnosis_context *context;
 	const struct server_spec *server; /* NULL: not known, or the fault is the proxy's */
-	const json_t *instances;	  /* the instances in the server's report; may be NULL */
+	const struct shard_status *shard; /* NULL: the server has no report on replicas */
+	struct arena *a;
 	struct credentials login;
 	struct advice_names names;
 	bool is_redis, is_replicated, is_cluster, is_in_tree, has_dns;
@@ -20,12 +21,6 @@ struct patient {
 	bool may_change_ring;
 	struct scratch redis_cli, help;
 };
-
-static const char *text_in(const json_t *doc, const char *key)
-{
-	const char *text = json_string_value(json_object_get(doc, key));
-	return text != NULL ? text : "";
-}
 
 /* --- sentences ----------------------------------------------------------------------------- */
 
@@ -168,52 +163,42 @@ static bool may_add_replica(const struct patient *p)
 	return p->is_replicated && p->is_in_tree && pool_is_coordinated(p->context->pool);
 }
 
-/* Append to `out` the address of each replica in the pool's configuration. This is the fallback if
- * the coordinator has not reported on the server. */
-static void add_listed_replicas(const struct patient *p, json_t *out)
+/* The replicas in the pool's configuration. This is the fallback if the coordinator has not
+ * reported on the server. */
+static struct texts listed_replicas(const struct patient *p)
 {
+	struct texts out = { 0 };
 	for (uint32_t i = 0; p->is_replicated && i < server_instance_count(p->server); i++) {
-		struct scratch text = { 0 };
-		replica_spec_print(
-		    &(struct replica_spec){ .endpoint = server_instance_at(p->server, i).endpoint },
-		    &text);
-		if (!slice_eq(scratch_slice(&text), slice_of(p->names.address)))
-			json_array_append_new(out, json_stringn(text.p, text.n));
-		scratch_fini(&text);
+		const struct replica_spec listed = server_instance_at(p->server, i);
+		const char *address = instance_address(p->a, &listed.endpoint);
+		if (!text_eq(address, p->names.address)) texts_add(p->a, &out, address);
 	}
+	return out;
 }
 
 /* Returns the addresses of the replicas that are to blame for unconfirmed writes. A write fails
  * only if no replica confirms it, so every replica that follows the primary must be slow. */
-static json_t *slow_replicas(const struct patient *p)
+static struct texts slow_replicas(const struct patient *p)
 {
-	json_t *following = json_array(), *others = json_array();
-	const json_t *instance = NULL;
-	size_t i = 0;
-	json_array_foreach (p->instances, i, instance) {
-		const char *role = text_in(instance, "role");
-		if (strcmp(role, "primary") == 0) continue;
-		json_array_append_new(strcmp(role, "away") == 0 ? others : following,
-				      json_string(text_in(instance, "address")));
-	}
-	if (p->instances == NULL) add_listed_replicas(p, following);
-	if (json_array_size(following) == 0) json_array_extend(following, others);
-	json_decref(others);
-	return following;
+	struct texts following = { 0 }, others = { 0 };
+	if (p->shard == NULL) return listed_replicas(p);
+	array_each (i, p->shard->instances)
+		if (!text_eq(i->role, "primary"))
+			texts_add(p->a, text_eq(i->role, "away") ? &others : &following,
+				  i->address);
+	return following.count > 0 ? following : others;
 }
 
-static void help_unconfirmed(struct patient *p, json_t *fault)
+static void help_unconfirmed(struct patient *p, struct pool_fault *fault)
 {
-	json_t *slow = slow_replicas(p);
-	if (json_array_size(slow) == 0) {
+	fault->slow_replicas = slow_replicas(p);
+	if (fault->slow_replicas.count == 0) {
 		advise_after(p, "look for a slow replica: ", ADVICE_SEE_SERVERS);
-	} else {
-		json_object_set(fault, "slow_replicas", slow);
-		turn_to(p, json_string_value(json_array_get(slow, 0)));
-		advise(p, ADVICE_SEE_SLOWLOG);
-		if (may_add_replica(p)) advise(p, ADVICE_ADD_FASTER_REPLICA);
+		return;
 	}
-	json_decref(slow);
+	turn_to(p, fault->slow_replicas.items[0]);
+	advise(p, ADVICE_SEE_SLOWLOG);
+	if (may_add_replica(p)) advise(p, ADVICE_ADD_FASTER_REPLICA);
 }
 
 /* --- the proxy ----------------------------------------------------------------------------- */
@@ -255,23 +240,22 @@ static void help_proxy_memory(struct patient *p)
 	else advise_after(p, "raise it, or look for large values: ", ADVICE_SEE_TOP);
 }
 
-/* Advise reading a log. In Kubernetes, the advice names the pod whose proxy saw the fault. The
- * fault has that pod in its member "seen_in_pod". If the member is missing, name our own pod. */
-static void help_log(struct patient *p, const json_t *fault, enum advice on_host,
+/* Advise reading a log. In Kubernetes, the advice names the pod whose proxy saw the fault, or
+ * else our own pod. */
+static void help_log(struct patient *p, const struct pool_fault *fault, enum advice on_host,
 		     enum advice in_pod)
 {
 	char own[KUBERNETES_NAME_SIZE];
-	const char *pod = text_in(fault, "seen_in_pod");
-	p->names.host = *pod != '\0' ? pod : kubernetes_own_pod(own);
+	p->names.host = text_or(fault->seen_in_pod, kubernetes_own_pod(own));
 	advise(p, kubernetes_is_in_pod() ? in_pod : on_host);
 	p->names.host = NULL;
 }
 
 /* --- all faults ---------------------------------------------------------------------------- */
 
-static void help_fault(struct patient *p, json_t *fault)
+static void help_fault(struct patient *p, struct pool_fault *fault)
 {
-	switch (fault_by_name(text_in(fault, "error"))) {
+	switch (fault_by_name(fault->error)) {
 	case FAULT_NONE:
 	case FAULT_MAX: say(p, "read the log of the proxies"); break;
 	case FAULT_READONLY: help_readonly(p); break;
@@ -364,7 +348,8 @@ static void help_fault(struct patient *p, json_t *fault)
 	}
 }
 
-static struct patient patient_of(const struct diagnosis_context *context, const char *server)
+static struct patient patient_of(struct arena *a, const struct diagnosis_context *context,
+				 const char *server)
 {
 	const struct pool_spec *ring = context->pool;
 	if (ring != NULL && context->next != NULL && pool_spec_server(ring, server) == NULL)
@@ -372,8 +357,8 @@ static struct patient patient_of(const struct diagnosis_context *context, const 
 	struct patient p = {
 		.context = context,
 		.server = ring != NULL ? pool_spec_server(ring, server) : NULL,
-		.instances =
-		    json_object_get(json_object_get(context->replicated, server), "copies"),
+		.shard = array_find(context->shards, server),
+		.a = a,
 		.names = { .pool = context->name, .server = server },
 		.is_redis = ring == NULL || ring->protocol == PROTOCOL_REDIS,
 		.is_in_tree = context->source == DIAGNOSIS_IN_TREE,
@@ -389,64 +374,52 @@ static struct patient patient_of(const struct diagnosis_context *context, const 
 }
 
 /* Free the state, and return the advice. */
-static json_t *patient_end(struct patient *p)
+static const char *patient_end(struct patient *p)
 {
-	json_t *help = json_stringn(p->help.p, p->help.n);
-	scratch_fini(&p->help);
 	scratch_fini(&p->redis_cli);
-	return help;
+	return arena_take(p->a, &p->help);
 }
 
-void diagnosis_add(const struct diagnosis_context *context, json_t *fault)
+void diagnosis_add(struct arena *a, const struct diagnosis_context *context,
+		   struct pool_fault *fault)
 {
-	const char *server = text_in(fault, "server");
-	const char *address = text_in(json_object_get(context->replicated, server), "primary");
-	struct patient p = patient_of(context, server);
-	if (*address == '\0') address = text_in(fault, "primary");
-	if (*address != '\0') json_object_set_new(fault, "copy", json_string(address));
-	else address = text_in(fault, "address");
-	turn_to(&p, address);
+	struct patient p = patient_of(a, context, text_or(fault->server, ""));
+	fault->instance = text_or(p.shard != NULL ? p.shard->primary : NULL, fault->primary);
+	turn_to(&p, text_or(fault->instance, text_or(fault->address, "")));
 	help_fault(&p, fault);
-	json_object_set_new(fault, "help", patient_end(&p));
+	fault->help = patient_end(&p);
 }
 
-bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t *fault)
+bool diagnosis_is_outdated(const struct diagnosis_context *context, const struct pool_fault *fault)
 {
-	const json_t *report = json_object_get(context->replicated, text_in(fault, "server"));
-	const char *seen_at = text_in(fault, "primary"), *primary = text_in(report, "primary");
-	const json_t *instance = NULL;
-	size_t i = 0;
-	if (*primary == '\0' || strcmp(seen_at, primary) == 0) return false;
+	const struct shard_status *shard = array_find(context->shards, fault->server);
+	if (shard == NULL || !text_is_set(shard->primary) ||
+	    text_eq(fault->primary, shard->primary))
+		return false;
 	/* The fault was seen at an address other than the primary's. The fault is outdated only if
 	 * that address belongs to another instance in the report. Proxies give an IP address in a
 	 * fault. So if the report lists the instances by host name, no instance matches, and the
 	 * fault counts as current. */
-	json_array_foreach (json_object_get(report, "copies"), i, instance)
-		if (strcmp(text_in(instance, "address"), seen_at) == 0) return true;
-	return false;
+	return array_find(shard->instances, fault->primary) != NULL;
 }
 
-json_t *diagnosis_of_instances(const struct diagnosis_context *context, const char *server)
+const char *diagnosis_of_shard(struct arena *a, const struct diagnosis_context *context,
+			       const struct shard_status *shard)
 {
-	struct patient p = patient_of(context, server);
-	const json_t *instance = NULL, *refusing = NULL;
+	const struct instance_status *refusing = NULL;
 	bool is_login_good = false;
-	size_t i = 0;
-	if (*text_in(json_object_get(context->replicated, server), "primary") != '\0') return NULL;
-	json_array_foreach (p.instances, i, instance) {
-		is_login_good |=
-		    json_is_integer(json_object_get(json_object_get(instance, "data"), "keys"));
-		if (refusing == NULL && fault_quoted_in(text_in(instance, "problem")) != FAULT_NONE)
-			refusing = instance;
+	if (shard == NULL || text_is_set(shard->primary)) return NULL;
+	array_each (i, shard->instances) {
+		is_login_good |= i->data.keys.is_known;
+		if (refusing == NULL && fault_quoted_in(i->problem) != FAULT_NONE) refusing = i;
 	}
 	if (refusing == NULL) return NULL;
-	const enum fault f = fault_quoted_in(text_in(refusing, "problem"));
-	json_t *fault = json_pack("{s:s}", "error", fault_name(f));
-	turn_to(&p, text_in(refusing, "address"));
+	struct patient p = patient_of(a, context, shard->server);
+	const enum fault f = fault_quoted_in(refusing->problem);
+	turn_to(&p, refusing->address);
 	if (is_login_good && (f == FAULT_NOAUTH || f == FAULT_WRONGPASS || f == FAULT_DENIED))
 		scratch_printf(&p.help, "give %s the same password as the other instances",
 			       p.names.address);
-	else help_fault(&p, fault);
-	json_decref(fault);
+	else help_fault(&p, &(struct pool_fault){ .error = fault_name(f) });
 	return patient_end(&p);
 }

@@ -6,15 +6,14 @@
  * advice on faults from here.
  *
  * Threads:   any.
- * Ownership: the context is borrowed. Returned documents are new references.
- * Errors:    none; a JSON member of the wrong type counts as missing, because other programs have
- *            written the reports.
+ * Ownership: the context is borrowed. Advice is in the arena.
+ * Errors:    none.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_DIAGNOSIS_H
 #define TWINRING_COMMON_MODEL_POOL_DIAGNOSIS_H
 
-#include "common/model/pool/fault.h"
-#include "common/model/pool/topology.h"
+#include "common/model/pool/fault_report.h"
+#include "common/model/pool/shard_status.h"
 
 /* Where the pool's servers and options are configured. The tree is the fleet's shared state. */
 enum diagnosis_source { DIAGNOSIS_IN_TREE, DIAGNOSIS_IN_FILE, DIAGNOSIS_OF_DYNOMITE };
@@ -32,22 +31,21 @@ struct diagnosis_context {
 	const struct pool_spec *next; /* the ring that the pool is migrating to; NULL: none */
 	enum diagnosis_source source;
 	enum diagnosis_servers servers;
-	/* The coordinator's report on servers with replicas: {SERVER: {"primary", "copies"}}, as in
-	 * replica_report.h. NULL: not known. */
-	const json_t *replicated;
+	struct shard_statuses shards; /* what is known of the servers with replicas */
 };
 
-/* `fault` is a JSON object as described in fault.h. Add the advice to it, as the member "help". For
- * a server with replicas, also add "copy": the address of the instance that has the fault. If
- * replicas confirm writes too late, add "slow_replicas". */
-void diagnosis_add(const struct diagnosis_context *context, json_t *fault);
+/* Sets the fault's `help`. For a server with replicas, it also sets `instance`, and `slow_replicas`
+ * if writes are confirmed too late. */
+void diagnosis_add(struct arena *a, const struct diagnosis_context *context,
+		   struct pool_fault *fault);
 
 /* True if the fault was seen at an instance that is no longer the primary. */
-bool diagnosis_is_outdated(const struct diagnosis_context *context, const json_t *fault);
+bool diagnosis_is_outdated(const struct diagnosis_context *context, const struct pool_fault *fault);
 
 /* If the server has no primary, and one of its instances refuses the coordinator's commands,
  * returns advice. Otherwise returns NULL. If the server has no primary for another reason, the
- * coordinator's report already contains advice. */
-json_t *diagnosis_of_instances(const struct diagnosis_context *context, const char *server);
+ * coordinator's report already contains advice. `shard` may be NULL. */
+const char *diagnosis_of_shard(struct arena *a, const struct diagnosis_context *context,
+			       const struct shard_status *shard);
 
 #endif

@@ -1,22 +1,15 @@
 /* fault.h - a fault is a reason why valid requests fail. This module recognizes faults, and
- * describes them for operators. diagnosis.h adds the advice on how to fix them.
- *
- * Proxies report a fault as {"error": NAME, "since": MS, "server", "address", "primary"}. NAME
- * comes from fault_name(). A fault of the proxy itself has no "server" and no "address". If the
- * server has replicas, "primary" is the address of its primary, as the proxy sees it. Otherwise the
- * report has no "primary".
+ * describes them for operators. fault_report.h has their reports, and diagnosis.h adds the
+ * advice on how to fix them.
  *
  * Threads:   any; the functions are pure.
- * Ownership: names are static. Returned texts are new references.
+ * Ownership: names are static.
  * Errors:    an unknown fault name, as a newer program may send, gets a generic description.
  */
 #ifndef TWINRING_COMMON_MODEL_POOL_FAULT_H
 #define TWINRING_COMMON_MODEL_POOL_FAULT_H
 
-#include <jansson.h>
-
 #include "common/base/err.h"
-#include "common/base/scratch.h"
 #include "common/base/slice.h"
 
 enum fault {
@@ -112,36 +105,5 @@ enum fault fault_by_name(const char *name);
 /* Returns what is wrong, as text to print after a server's name: "answers -BUSY: ...". For a fault
  * of the proxy, the text is a whole sentence. */
 const char *fault_description(enum fault f);
-
-/* Describe the fault `report` in a sentence such as "s1 does not answer, since 12:00:00". The
- * sentence includes the report's "detail", if any. If the fault is at the address to which the
- * server is moving ("is_new_address"), the sentence names that address. It also names the primary
- * or the slow replicas, if diagnosis_add() has added them. */
-json_t *fault_sentence(const json_t *report);
-/* Append ", since 12:00:00", with the date unless it is today. Appends nothing for 0. */
-void fault_put_since(json_int_t since_ms, struct scratch *out);
-
-/* A rack is a pool that holds one replica of all keys. This function returns a list of sentences
- * about the data that a rack is missing. The list is empty if the rack is complete. The sentences
- * come from these optional gauges in the pool's report: "lacking_keys", "uncompared_servers",
- * "differing_keys" and "flagged_servers". The last two gauges mean that an operator must repair the
- * rack. If either of the two is set, the report also has "repair", a text that suggests the command
- * to run. */
-json_t *fault_rack_sentences(const json_t *report);
-/* As fault_rack_sentences(), but returns only the sentence that asks for a repair. Returns NULL if
- * no repair is needed. */
-json_t *fault_differs_sentence(const json_t *report);
-/* Merge the rack gauges of `report` into `sum`, keeping the greater value of each. Gauges that are
- * zero are left out. Copy "repair" if `sum` has none. */
-void fault_rack_add(json_t *sum, const json_t *report);
-
-/* A sentence about a drop in the hit rate, from the member "hit_collapse" of a pool's report:
- * {"since", "usual_percent", "percent"}. NULL: the report has no such member. */
-json_t *fault_hits_sentence(const json_t *report);
-/* The same for the member "slow_confirmation": {"server", "why", "since"}. */
-json_t *fault_slow_path_sentence(const json_t *report);
-/* Copy each of these two members from `report` to `sum`, unless `sum` has it already. If `host` is
- * not NULL, add it to the list "hosts" of that member. */
-void fault_warnings_add(json_t *sum, const json_t *report, const char *host);
 
 #endif

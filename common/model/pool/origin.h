@@ -40,16 +40,13 @@ json_t *origins_parse(struct slice text);
 enum diagnosis_servers origins_servers(const json_t *origins, const char *pool);
 /* Returns the pool's {SERVER: POD}, borrowed; or NULL. */
 json_t *origins_pods(const json_t *origins, const char *pool);
+/* Returns the pool's Helm release, borrowed; or NULL. */
+const char *origins_release(const json_t *origins, const char *pool);
 
-/* Copy "pods" and "helm_release" from the pool's origin into `doc`, the pool's status. */
-void origins_add_to(const json_t *origins, const char *pool, json_t *doc);
-/* Add "pod" to each object of `servers` whose pod is known. `doc` is the pool's status after
- * origins_add_to(). */
-void origin_name_servers(const json_t *doc, json_t *servers);
-/* Annotate the status messages in `lines`. `doc` is the pool's status after origins_add_to(). Where
- * a line first mentions a server, add the server's pod in parentheses. Commands within a line stay
- * unchanged. If a suggested command edits a spec that Helm manages, insert a warning after that
- * line. */
-void origin_explain_lines(const json_t *doc, json_t *lines);
+/* Returns the lines of a pool's status with two additions. Where a line first mentions a server,
+ * the server's pod follows in parentheses; commands stay unchanged. If a suggested command edits a
+ * spec that Helm manages, a warning follows that line. `pods` and `helm_release` may be NULL. */
+struct texts origin_explain_lines(struct arena *a, const json_t *pods, const char *helm_release,
+				  struct texts lines);
 
 #endif

@@ -60,21 +60,23 @@ void figure_add_host(json_t *entry, const char *name)
 	json_array_append_new(hosts, json_string(name));
 }
 
-json_t *figure_names(const json_t *hosts)
+const char *figure_names(struct arena *a, struct texts names)
 {
-	const size_t count = json_array_size(hosts);
-	if (count == 0) return json_string("");
-	if (count == 1) return json_string(host_at(hosts, 0));
-	if (count == 2) return json_sprintf("%s and %s", host_at(hosts, 0), host_at(hosts, 1));
-	return json_sprintf("%s, %s and %zu more", host_at(hosts, 0), host_at(hosts, 1), count - 2);
+	return texts_join(a, names, names.count == 2 ? " and " : ", ", 2);
 }
 
-json_t *figure_hosts(const json_t *entry)
+const char *figure_on_hosts(struct arena *a, struct texts hosts)
 {
-	const json_t *hosts = json_object_get(entry, "hosts");
-	json_t *names = figure_names(hosts);
-	json_t *out = json_sprintf("%s%s", json_array_size(hosts) > 0 ? ", on " : "",
-				   json_string_value(names));
-	json_decref(names);
-	return out;
+	return hosts.count > 0 ? arena_printf(a, ", on %s", figure_names(a, hosts)) : "";
+}
+
+const char *figure_count(struct arena *a, int64_t n, const char *one, const char *many)
+{
+	struct scratch text = { 0 };
+	char digits[32];
+	const int count = snprintf(digits, sizeof(digits), "%lld", (long long)n);
+	for (int i = 0; i < count; i++)
+		scratch_printf(&text, "%s%c", i > 0 && (count - i) % 3 == 0 ? "," : "", digits[i]);
+	scratch_printf(&text, " %s", n == 1 ? one : many);
+	return arena_take(a, &text);
 }

@@ -2,13 +2,13 @@
  * for display.
  *
  * Threads:   any; the functions are pure.
- * Ownership: texts are borrowed from the report, or are in the returned struct.
+ * Ownership: texts are borrowed from the report, or are in the arena or the returned struct.
  * Errors:    a member that is missing, or of another type, counts as 0 or as "".
  */
 #ifndef TWINRING_COMMON_MODEL_USAGE_FIGURE_H
 #define TWINRING_COMMON_MODEL_USAGE_FIGURE_H
 
-#include <jansson.h>
+#include "common/base/arena.h"
 
 /* The number `key` of `object`, clamped to 0..10^15, so that sums of such numbers fit into an
  * integer. */
@@ -29,10 +29,11 @@ struct figure_words figure_rate(double per_second);
 /* Add the text `name` to the list "hosts" of `entry`, unless the list already has it. An empty name
  * adds nothing. */
 void figure_add_host(json_t *entry, const char *name);
-/* Format a list of names as in "web1, web2 and 3 more". Returns a new reference. */
-json_t *figure_names(const json_t *hosts);
-/* Format the "hosts" of `entry` as in ", on web1, web2 and 3 more"; "" if it has none. Returns a
- * new reference. */
-json_t *figure_hosts(const json_t *entry);
+/* "web1, web2 and 3 more" */
+const char *figure_names(struct arena *a, struct texts names);
+/* ", on web1, web2 and 3 more"; "" without hosts. */
+const char *figure_on_hosts(struct arena *a, struct texts hosts);
+/* "77,000 keys" */
+const char *figure_count(struct arena *a, int64_t n, const char *one, const char *many);
 
 #endif

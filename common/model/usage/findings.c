@@ -54,15 +54,20 @@ static void put_named(struct writer *w, const char *word, const json_t *entry, c
  * hosts, the finding ends with their names, as in ", on web1". `entry` may be NULL. */
 static void end_line(struct writer *w, const char *kind, const json_t *entry)
 {
-	json_t *hosts = figure_hosts(entry);
-	scratch_printf(&w->text, "%s", json_string_value(hosts));
+	struct arena a = { 0 };
+	struct texts hosts = { 0 };
+	const json_t *host = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(entry, "hosts"), i, host)
+		texts_add(&a, &hosts, text_or(json_string_value(host), "?"));
+	scratch_printf(&w->text, "%s", figure_on_hosts(&a, hosts));
 	json_array_append_new(w->findings, json_pack("{s:s, s:s, s:s%}", "pool", w->pool, "kind",
 						     kind, "text", w->text.p, w->text.n));
 	if (w->hides_key)
 		json_object_set_new(json_array_get(w->findings, json_array_size(w->findings) - 1),
 				    "is_hidden", json_true());
 	w->hides_key = false;
-	json_decref(hosts);
+	arena_fini(&a);
 	scratch_clear(&w->text);
 }
 
@@ -78,15 +83,14 @@ static void put_key(struct writer *w, const json_t *entry)
 
 static void find_servers(struct writer *w)
 {
-	const char *name = NULL;
-	const json_t *slow = NULL;
-	json_object_foreach (json_object_get(json_object_get(w->usage, "slow_servers"), w->pool),
-			     name, slow) {
-		json_t *sentence = slow_server_sentence(name, slow);
-		scratch_printf(&w->text, "%s", json_string_value(sentence));
-		json_decref(sentence);
+	struct arena a = { 0 };
+	const struct slow_servers servers = slow_servers_read(
+	    &a, json_object_get(json_object_get(w->usage, "slow_servers"), w->pool));
+	array_each (slow, servers) {
+		scratch_printf(&w->text, "%s", slow_server_sentence(&a, slow));
 		end_line(w, "server", NULL);
 	}
+	arena_fini(&a);
 }
 
 static bool is_script(const json_t *entry)

@@ -4,6 +4,25 @@
 
 enum { SERVERS_MAX = 16, POOLS_MAX = 32 }; /* these limits keep the agent's stored report small */
 
+struct slow_server_map {
+	struct slow_servers servers;
+};
+
+/* clang-format off */
+#define SELF struct slow_server
+const struct schema slow_server_schema = SCHEMA(
+	MEMBER(since_ms, .key = "since", .is_figure = true),
+	MEMBER(mean_us, .is_figure = true),
+	MEMBER(peers_us, .is_figure = true),
+	MEMBER(hosts, .if_empty = OMITTED));
+#undef SELF
+
+#define SELF struct slow_server_map
+static const struct schema slow_server_map_schema = SCHEMA(
+	MEMBER_MAP_OF(servers, slow_server, .key = WHOLE_VALUE));
+#undef SELF
+/* clang-format on */
+
 static void copy_figure(json_t *to, const json_t *from, const char *key)
 {
 	json_object_set_new(to, key, json_integer((json_int_t)figure_of(from, key)));
@@ -46,13 +65,17 @@ void slow_pools_add(json_t *sum, const json_t *pools, const char *host)
 	}
 }
 
-json_t *slow_server_sentence(const char *server, const json_t *slow)
+struct slow_servers slow_servers_read(struct arena *a, const json_t *servers)
 {
-	json_t *hosts = figure_hosts(slow);
-	json_t *out =
-	    json_sprintf("%s is slow: %s for a request, other servers %s%s", server,
-			 figure_ms(figure_of(slow, "mean_us")).text,
-			 figure_ms(figure_of(slow, "peers_us")).text, json_string_value(hosts));
-	json_decref(hosts);
-	return out;
+	struct slow_server_map map = { 0 };
+	READ_AS(slow_server_map, a, servers, &map);
+	return map.servers;
+}
+
+const char *slow_server_sentence(struct arena *a, const struct slow_server *slow)
+{
+	return arena_printf(a, "%s is slow: %s for a request, other servers %s%s", slow->server,
+			    figure_ms((double)slow->mean_us).text,
+			    figure_ms((double)slow->peers_us).text,
+			    figure_on_hosts(a, slow->hosts));
 }

@@ -13,6 +13,7 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/status/server_list.h"
 #include "common/net/ctlmsg.h"
 #include "common/net/http_pages.h"
 #include "common/net/net.h"
@@ -28,6 +29,7 @@ struct exporter_env {
 	/* The web page's document, made at most once a second. NULL: nobody has looked lately. */
 	json_t *described, *stats_then; /* the statistics that it was made of */
 	uint64_t described_us;
+	struct share_cache shares;
 };
 /* Their ctx is a struct exporter_env. */
 extern const struct http_page_row exporter_pages[];
@@ -219,6 +221,7 @@ void exporter_free(struct exporter **s)
 	while (!TAILQ_EMPTY(&(*s)->conns)) json_conn_free(TAILQ_FIRST(&(*s)->conns));
 	http_pages_free(&(*s)->http);
 	json_decref((*s)->env.described);
+	share_cache_fini(&(*s)->env.shares);
 	json_decref((*s)->env.stats_then);
 	event_free((*s)->again);
 	free(*s);
@@ -298,10 +301,11 @@ static void exporter_describe(struct exporter_env *env, uint64_t now_us)
 	exporter_ask(env, &p);
 	stats_render_json(env->stats, &p, &text);
 	json_t *now = json_text_read(scratch_slice(&text), 0, &ignored);
-	if (env->stats_then && took_us < FORGET_US)
-		traffic_add(traffic, env->stats_then, now, took_us);
+	const bool has_rates = env->stats_then && took_us < FORGET_US;
+	traffic_add(traffic, has_rates ? env->stats_then : now, now, took_us);
 	traffic_finish(traffic);
-	json_t *doc = env->describe(env->ctx, traffic, env->described);
+	json_t *doc =
+	    env->describe(env->ctx, &(struct page_traffic){ traffic, has_rates }, &env->shares);
 	json_decref(env->described);
 	json_decref(env->stats_then);
 	json_decref(traffic);
@@ -315,6 +319,7 @@ bool exporter_forget_page(struct exporter *s, uint64_t now_us)
 {
 	if (!s || !s->env.described || now_us - s->env.described_us < FORGET_US) return false;
 	json_decref(s->env.described);
+	share_cache_fini(&s->env.shares);
 	json_decref(s->env.stats_then);
 	s->env.described = s->env.stats_then = NULL;
 	return true;

@@ -23,9 +23,16 @@ enum {
 
 typedef void (*exporter_process_fn)(void *ctx, struct stats_process *out);
 
-/* What the web page shows: a new reference. `traffic`: see ctlmsg.h; `last`: the answer before, or
- * NULL. */
-typedef json_t *(*exporter_describe_fn)(void *ctx, const json_t *traffic, const json_t *last);
+struct page_traffic {
+	const json_t *document; /* see ctlmsg.h */
+	bool has_rates;		/* rates need two readings; false: only its states count */
+};
+
+struct share_cache;
+
+/* What the web page shows: a new reference. `shares` is kept for the next call. */
+typedef json_t *(*exporter_describe_fn)(void *ctx, const struct page_traffic *traffic,
+					struct share_cache *shares);
 
 /* `other` makes more pages; it may be NULL. */
 struct exporter *exporter_new(struct event_base *base, const struct stats *stats,

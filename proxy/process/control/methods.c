@@ -13,7 +13,7 @@
 #include "common/ring/slot.h"
 #include "proxy/core/trace.h"
 #include "proxy/process/cluster_status.h"
-#include "proxy/process/control/origins.h"
+#include "proxy/process/control/own_report.h"
 #include "proxy/process/missed_changes.h"
 #include "proxy/process/replica_report.h"
 #include "proxy/process/control/notable_json.h"
@@ -656,14 +656,10 @@ static enum err control_faults(void *ctx, const json_t *params, json_t **result_
 {
 	(void)params;
 	(void)where_out;
-	const struct proxy *p = ctx;
-	*result_out =
-	    json_pack("{s:o, s:o}", "faults", fault_watch_report(proxy_pools_file(p), p->snapshot),
-		      "dns_warnings", dns_warnings(p));
-	json_object_set_new(*result_out, "slow_servers", slowness_report(p->stats));
-	json_object_set_new(*result_out, "clusters", cluster_status_all(p));
-	json_t *origins = proxy_origins(p);
-	if (origins != NULL) json_object_set_new(*result_out, "origins", origins);
+	struct arena a = { 0 };
+	const struct proxy_report report = own_report(&a, ctx);
+	*result_out = JSON_OF(proxy_report, &report);
+	arena_fini(&a);
 	return ERR_NONE;
 }
 

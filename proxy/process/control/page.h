@@ -7,10 +7,11 @@
 #ifndef TWINRING_PROXY_PROCESS_CONTROL_PAGE_H
 #define TWINRING_PROXY_PROCESS_CONTROL_PAGE_H
 
-#include <jansson.h>
+#include "common/model/status/server_list.h"
+#include "proxy/process/control/exporter.h"
 
 /* Returns the data for the web page of a standalone proxy. `ctx` is the proxy; exporter_describe_fn
  * explains the other parameters. */
-json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last);
+json_t *proxy_describe(void *ctx, const struct page_traffic *traffic, struct share_cache *shares);
 
 #endif

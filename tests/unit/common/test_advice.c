@@ -46,24 +46,24 @@ static const char replicated[] =
 
 START_TEST(a_fault_is_about_the_present_primary)
 {
-	json_t *instances = json_loads(replicated, 0, NULL);
-	const struct diagnosis_context scene = { .name = "p", .replicated = instances };
-	json_t *fault = json_pack("{s:s, s:s, s:s, s:s}", "error", "BUSY", "server", "s", "address",
-				  "h:1", "primary", "h:1");
-	ck_assert(diagnosis_is_outdated(&scene, fault));
-	json_object_set_new(fault, "primary", json_string("10.0.0.2:2"));
-	ck_assert(!diagnosis_is_outdated(&scene, fault));
-	diagnosis_add(&scene, fault);
-	ck_assert_str_eq(json_string_value(json_object_get(fault, "help")),
-			 "stop the script: redis-cli -h h -p 2 script kill");
-	json_object_set_new(fault, "error", json_string("unconfirmed"));
-	diagnosis_add(&scene, fault);
-	json_t *sentence = fault_sentence(fault);
-	ck_assert_str_eq(json_string_value(sentence),
+	struct arena a = { 0 };
+	const struct diagnosis_context scene = {
+		.name = "p",
+		.shards = shard_statuses_read(&a, arena_hold(&a, json_loads(replicated, 0, NULL))),
+	};
+	struct pool_fault fault = {
+		.error = "BUSY", .server = "s", .address = "h:1", .primary = "h:1"
+	};
+	ck_assert(diagnosis_is_outdated(&scene, &fault));
+	fault.primary = "10.0.0.2:2";
+	ck_assert(!diagnosis_is_outdated(&scene, &fault));
+	diagnosis_add(&a, &scene, &fault);
+	ck_assert_str_eq(fault.help, "stop the script: redis-cli -h h -p 2 script kill");
+	fault.error = "unconfirmed";
+	diagnosis_add(&a, &scene, &fault);
+	ck_assert_str_eq(pool_fault_sentence(&a, &fault),
 			 "s has no replica that confirms writes in time (too slow: h:3)");
-	json_decref(sentence);
-	json_decref(fault);
-	json_decref(instances);
+	arena_fini(&a);
 }
 END_TEST
 

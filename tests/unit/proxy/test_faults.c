@@ -42,17 +42,17 @@ END_TEST
 START_TEST(each_fault_has_words)
 {
 	for (int f = FAULT_NONE + 1; f < FAULT_MAX; f++) {
-		json_t *report = json_pack("{s:s, s:s, s:s}", "error", fault_name(f), "server",
-					   "s%p", "address", "[::1]:6379");
-		diagnosis_add(&(struct diagnosis_context){ .name = "p" }, report);
-		const json_t *help = json_object_get(report, "help");
+		struct arena a = { 0 };
+		struct pool_fault fault = { .error = fault_name(f),
+					    .server = "s%p",
+					    .address = "[::1]:6379" };
+		diagnosis_add(&a, &(struct diagnosis_context){ .name = "p" }, &fault);
 		ck_assert_int_eq(fault_by_name(fault_name(f)), f);
-		ck_assert_uint_gt(json_string_length(help), 0);
+		ck_assert_uint_gt(strlen(fault.help), 0);
 		if (f == FAULT_BUSY)
-			ck_assert_str_eq(json_string_value(help),
+			ck_assert_str_eq(fault.help,
 					 "stop the script: redis-cli -h ::1 -p 6379 script kill");
-
-		json_decref(report);
+		arena_fini(&a);
 	}
 }
 END_TEST
