@@ -39,7 +39,7 @@ static bool ask_pool(const struct pool_spec *pool, struct index_calls *calls)
 {
 	if (pool->protocol != PROTOCOL_REDIS || pool_is_cluster(pool)) return false;
 	const uint32_t first = calls->count;
-	struct topology *primaries = primary_topology_look_up(pool, INDEX_LOOK_MS);
+	struct topology *primaries = primary_topology_look_up(pool, INDEX_QUERY_MS);
 	struct server_round *round = server_round_new();
 	for (uint32_t i = 0; i < pool->server_count && i < ASKED_MAX; i++) {
 		const struct server_spec *primary = &primaries->pools[0].servers[i];
@@ -47,13 +47,13 @@ static bool ask_pool(const struct pool_spec *pool, struct index_calls *calls)
 		const struct server_peer peer = { .endpoint = primary->endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = server_login_of(pool, primary),
-						  .timeout_ms = INDEX_LOOK_MS,
+						  .timeout_ms = INDEX_QUERY_MS,
 						  .answer_max = ANSWER_MAX };
 		struct index_call *one = &calls->items[calls->count++];
 		one->server = &pool->servers[i];
 		server_round_add(round, &one->call, &peer, ask, one);
 	}
-	server_round_wait(round, INDEX_LOOK_MS);
+	server_round_wait(round, INDEX_QUERY_MS);
 	server_round_free(&round);
 	topology_free(&primaries);
 	for (uint32_t i = first; i < calls->count; i++)

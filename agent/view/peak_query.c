@@ -8,7 +8,7 @@
 #include "common/client/server_round.h"
 
 enum { CPU_SAMPLE_US = 250000, IDLE_COMMANDS_PER_S = 20 };
-enum { LOOK_MS = 1500, LOOK_SERVERS = 250, ANSWER_MAX = 262144 };
+enum { QUERY_MS = 1500, QUERY_SERVERS = 250, ANSWER_MAX = 262144 };
 
 struct memory_call {
 	struct round_call call;
@@ -47,7 +47,7 @@ static struct memory_call *ask_ring(struct server_round *round, const struct pea
 		const struct server_peer peer = { .endpoint = s->endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = server_login_of(pool, s),
-						  .timeout_ms = LOOK_MS,
+						  .timeout_ms = QUERY_MS,
 						  .answer_max = ANSWER_MAX };
 		redis_memory_init(&calls[i].memory, q->from, q->to);
 		if (s->endpoint.host[0])
@@ -70,7 +70,7 @@ static void sample_cpu(struct server_round *round, struct memory_call *calls, ui
 		redis_memory_ask_again(&c->memory, c->call.conn);
 		server_conn_command(c->call.conn, call_on_end, c, "PING");
 	}
-	if (has_slept) server_round_wait(round, LOOK_MS);
+	if (has_slept) server_round_wait(round, QUERY_MS);
 }
 
 static const struct redis_memory *memory_of(void *ctx, const struct server_spec *s, bool is_source)
@@ -84,15 +84,15 @@ static const struct redis_memory *memory_of(void *ctx, const struct server_spec 
 void peak_query(struct peak_question q, const json_t *filled, struct peaks *out)
 {
 	*out = (struct peaks){ 0 };
-	if (q.from->protocol != PROTOCOL_REDIS || q.from->server_count > LOOK_SERVERS ||
-	    q.to->server_count > LOOK_SERVERS)
+	if (q.from->protocol != PROTOCOL_REDIS || q.from->server_count > QUERY_SERVERS ||
+	    q.to->server_count > QUERY_SERVERS)
 		return;
-	struct topology *from = primary_topology_look_up(q.from, LOOK_MS);
-	struct topology *to = primary_topology_look_up(q.to, LOOK_MS);
+	struct topology *from = primary_topology_look_up(q.from, QUERY_MS);
+	struct topology *to = primary_topology_look_up(q.to, QUERY_MS);
 	struct server_round *round = server_round_new();
 	struct memory_calls calls = { &q, filled, ask_ring(round, &q, from->pools),
 				      ask_ring(round, &q, to->pools) };
-	server_round_wait(round, LOOK_MS);
+	server_round_wait(round, QUERY_MS);
 	sample_cpu(round, calls.sources, q.from->server_count);
 	server_round_free(&round);
 	topology_free(&from);

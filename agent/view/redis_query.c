@@ -22,78 +22,78 @@ enum { TRIALS = sizeof(trials) / sizeof(trials[0]) };
 
 static void on_trial(void *ctx, const struct server_answer *a)
 {
-	struct redis_query *look = ctx;
-	const char *name = trials[look->answers++][0];
-	if (a->why == NULL && look->forbidden == NULL &&
+	struct redis_query *query = ctx;
+	const char *name = trials[query->answers++][0];
+	if (a->why == NULL && query->forbidden == NULL &&
 	    (slice_begins(a->bytes, SLICE("-NOPERM")) ||
 	     slice_begins(a->bytes, SLICE("-ERR unknown command"))))
-		look->forbidden = name;
+		query->forbidden = name;
 }
 
 static void on_label(void *ctx, const struct server_answer *a)
 {
-	struct redis_query *look = ctx;
-	if (!label_parse(resp_text(a->bytes), &look->label)) look->label = (struct label){ 0 };
+	struct redis_query *query = ctx;
+	if (!label_parse(resp_text(a->bytes), &query->label)) query->label = (struct label){ 0 };
 }
 
 static void on_settings(void *ctx, const struct server_answer *a)
 {
-	struct redis_query *look = ctx;
-	if (a->why == NULL) look->settings = redis_settings_read(a->bytes);
+	struct redis_query *query = ctx;
+	if (a->why == NULL) query->settings = redis_settings_read(a->bytes);
 }
 
 static void on_info(void *ctx, const struct server_answer *a)
 {
-	struct redis_query *look = ctx;
+	struct redis_query *query = ctx;
 	struct slice text = resp_text(a->bytes);
-	look->call.is_over = true;
+	query->call.is_over = true;
 	if (text.n == 0) {
-		snprintf(look->call.why, sizeof(look->call.why), "%s",
+		snprintf(query->call.why, sizeof(query->call.why), "%s",
 			 a->why != NULL ? a->why : "it refuses INFO");
 		return;
 	}
-	look->info = xstrndup(text.p, text.n);
-	redis_role_read(&look->role, text);
-	for (struct info_database db; redis_info_next_database(&text, &db);) look->keys += db.keys;
+	query->info = xstrndup(text.p, text.n);
+	redis_role_read(&query->role, text);
+	for (struct info_database db; redis_info_next_database(&text, &db);) query->keys += db.keys;
 }
 
 static void ask(void *ctx)
 {
-	struct redis_query *look = ctx;
-	for (size_t i = 0; look->tries_commands && i < TRIALS; i++)
-		server_conn_ask_strings(look->call.conn, on_trial, look, trials[i]);
-	if (look->reads_settings)
-		server_conn_command(look->call.conn, on_settings, look, "CONFIG", "GET", "*");
-	server_conn_command(look->call.conn, on_label, look, "GET", REDIS_LABEL_KEY);
-	server_conn_command(look->call.conn, on_info, look, "INFO");
+	struct redis_query *query = ctx;
+	for (size_t i = 0; query->tries_commands && i < TRIALS; i++)
+		server_conn_ask_strings(query->call.conn, on_trial, query, trials[i]);
+	if (query->reads_settings)
+		server_conn_command(query->call.conn, on_settings, query, "CONFIG", "GET", "*");
+	server_conn_command(query->call.conn, on_label, query, "GET", REDIS_LABEL_KEY);
+	server_conn_command(query->call.conn, on_info, query, "INFO");
 }
 
-void redis_query_all(const struct pool_spec *pool, struct redis_query *looks, uint32_t count)
+void redis_query_all(const struct pool_spec *pool, struct redis_query *queries, uint32_t count)
 {
 	struct server_round *round = server_round_new();
-	for (struct redis_query *look = looks; look < looks + count; look++) {
-		const struct server_peer peer = { .endpoint = look->endpoint,
+	for (struct redis_query *query = queries; query < queries + count; query++) {
+		const struct server_peer peer = { .endpoint = query->endpoint,
 						  .protocol = PROTOCOL_REDIS,
-						  .login = server_login_of(pool, look->server),
-						  .timeout_ms = REDIS_LOOK_MS,
+						  .login = server_login_of(pool, query->server),
+						  .timeout_ms = REDIS_QUERY_MS,
 						  .answer_max = ANSWER_MAX };
-		server_round_add(round, &look->call, &peer, ask, look);
+		server_round_add(round, &query->call, &peer, ask, query);
 	}
-	server_round_wait(round, REDIS_LOOK_MS);
+	server_round_wait(round, REDIS_QUERY_MS);
 	server_round_free(&round);
-	for (struct redis_query *look = looks; look < looks + count; look++)
-		snprintf(look->why, sizeof(look->why), "%s", look->call.why);
+	for (struct redis_query *query = queries; query < queries + count; query++)
+		snprintf(query->why, sizeof(query->why), "%s", query->call.why);
 }
 
-bool redis_query_is_loading(const struct redis_query *look)
+bool redis_query_is_loading(const struct redis_query *query)
 {
-	return look->info != NULL && strstr(look->info, "\nloading:1") != NULL;
+	return query->info != NULL && strstr(query->info, "\nloading:1") != NULL;
 }
 
-void redis_query_fini(struct redis_query *look)
+void redis_query_fini(struct redis_query *query)
 {
-	free(look->info);
-	look->info = NULL;
-	json_decref(look->settings);
-	look->settings = NULL;
+	free(query->info);
+	query->info = NULL;
+	json_decref(query->settings);
+	query->settings = NULL;
 }

@@ -1,7 +1,7 @@
 /* redis_query.h - asks several Redis instances, once, for their role, their label and their number
  * of keys. The label is a key that names the pool and the server to which a Redis belongs.
  *
- * Threads:   one. Blocks for REDIS_LOOK_MS at most.
+ * Threads:   one. Blocks for REDIS_QUERY_MS at most.
  * Ownership: the pool and the servers are borrowed. redis_query_fini() frees the result.
  * Errors:    an address that does not answer has the reason in `why`.
  */
@@ -13,7 +13,7 @@
 #include "common/client/redis_role.h"
 #include "common/client/server_round.h"
 
-enum { REDIS_LOOK_MS = 1500 };
+enum { REDIS_QUERY_MS = 1500 };
 
 struct redis_query {
 	/* The caller sets the next four fields, and zeroes all others. */
@@ -36,9 +36,9 @@ struct redis_query {
 };
 
 /* Ask all `count` addresses at the same time. Nothing is changed at any of them. */
-void redis_query_all(const struct pool_spec *pool, struct redis_query *looks, uint32_t count);
+void redis_query_all(const struct pool_spec *pool, struct redis_query *queries, uint32_t count);
 /* True if the Redis is loading its data, so that its label cannot be read. */
-bool redis_query_is_loading(const struct redis_query *look);
-void redis_query_fini(struct redis_query *look);
+bool redis_query_is_loading(const struct redis_query *query);
+void redis_query_fini(struct redis_query *query);
 
 #endif

@@ -70,7 +70,7 @@ static void address_text(const struct endpoint *endpoint, char out[INSTANCE_ADDR
 }
 
 /* Adds an instance to the report, and returns it. Returns NULL if the report is full. */
-static struct replica_report *add_copy(struct replica_set_report *r,
+static struct replica_report *add_instance(struct replica_set_report *r,
 				       const struct replica_spec *spec)
 {
 	if (r->instance_count == INSTANCES_MAX) return NULL;
@@ -85,7 +85,7 @@ static struct replica_report *add_copy(struct replica_set_report *r,
 static void add_found(struct replica_set_report *r, const struct found_instance *found,
 		      struct linked_replicas *linked)
 {
-	struct replica_report *c = add_copy(r, &found->spec);
+	struct replica_report *c = add_instance(r, &found->spec);
 	struct linked_replica *link = linked_find(linked, &found->addr);
 	const struct redis_role *role = &found->probe.facts.role;
 	if (link != NULL) link->is_listed = true;
@@ -119,7 +119,7 @@ static void add_unresolved(struct replica_set_report *r, const struct server_spe
 		const struct found_instance *found = result->instances;
 		while (found != NULL && !endpoint_equal(&found->spec.endpoint, &spec.endpoint))
 			found = found->next;
-		struct replica_report *c = found == NULL ? add_copy(r, &spec) : NULL;
+		struct replica_report *c = found == NULL ? add_instance(r, &spec) : NULL;
 		if (c != NULL) snprintf(c->problem, sizeof(c->problem), "its name has no address");
 	}
 }
@@ -136,7 +136,7 @@ static void add_unlisted(struct replica_set_report *r, const struct linked_repli
 			     r->instances[i].role == REPLICA_ROLE_SYNCING;
 	for (uint32_t i = 0; i < linked->count && following < linked->count; i++) {
 		const struct linked_replica *link = &linked->items[i];
-		struct replica_report *c = link->is_listed ? NULL : add_copy(r, NULL);
+		struct replica_report *c = link->is_listed ? NULL : add_instance(r, NULL);
 		if (c == NULL) continue;
 		following++;
 		memcpy(c->address, link->address, sizeof(c->address));
@@ -205,9 +205,9 @@ static bool all_are_settled(const void *ctx)
 	return true;
 }
 
-/* Query each primary that the search has found. Returns how many entries of `looks` are used. */
-static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_server *servers,
-				  struct redis_query *looks)
+/* Query each primary that the search has found. Returns how many entries of `queries` are used. */
+static uint32_t query_primaries(const struct pool_spec *pool, struct searched_server *servers,
+				  struct redis_query *queries)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < pool->server_count; i++) {
@@ -215,11 +215,11 @@ static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_
 		const struct found_instance *found =
 		    primary_search_result(servers[i].search)->primary;
 		if (found == NULL || !found->probe.is_answering) continue;
-		looks[count].server = &pool->servers[i];
-		looks[count].endpoint = found->spec.endpoint;
-		servers[i].primary = &looks[count++];
+		queries[count].server = &pool->servers[i];
+		queries[count].endpoint = found->spec.endpoint;
+		servers[i].primary = &queries[count++];
 	}
-	redis_query_all(pool, looks, count);
+	redis_query_all(pool, queries, count);
 	return count;
 }
 
@@ -233,7 +233,7 @@ json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
 		.loop = loop, .resolver = resolver, .may_guess = true, .on_change = ignore_change
 	};
 	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
-	struct redis_query *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
+	struct redis_query *queries = xcalloc(pool->server_count + 1, sizeof(*queries));
 	json_t *out = json_object();
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
@@ -242,7 +242,7 @@ json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
 	}
 	server_round_wait_for(round, SEARCH_MS, all_are_settled,
 			      &(struct searched_pool){ servers, pool->server_count });
-	uint32_t look_count = look_at_primaries(pool, servers, looks);
+	uint32_t query_count = query_primaries(pool, servers, queries);
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		if (servers[i].search == NULL) continue;
 		const struct search_result *result = primary_search_result(servers[i].search);
@@ -251,8 +251,8 @@ json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
 		    report_of_server(&pool->servers[i], result, servers[i].primary));
 		primary_search_free(&servers[i].search);
 	}
-	while (look_count > 0) redis_query_fini(&looks[--look_count]);
-	free(looks);
+	while (query_count > 0) redis_query_fini(&queries[--query_count]);
+	free(queries);
 	free(servers);
 	resolver_free(&resolver);
 	server_round_free(&round);

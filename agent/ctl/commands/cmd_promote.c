@@ -22,7 +22,7 @@
 #include "common/model/pool/replication.h"
 
 enum {
-	LOOK_MS = 100,
+	CHECK_MS = 100,
 	/* How long to wait if --wait is not given. That is long enough to see whether the
 	 * coordinator refuses the request. */
 	BRIEF_US = 2000000,
@@ -59,12 +59,12 @@ static enum ctl_exit choose_target(struct promotion *p, const struct server_spec
 {
 	struct replica_spec target;
 	if (!copy_parse(text, &target)) return CTL_USAGE;
-	const bool is_copy = server_instance_index(s, &target.endpoint) >= 0;
+	const bool is_instance = server_instance_index(s, &target.endpoint) >= 0;
 	json_t *address = replica_address_json(&target.endpoint);
 	snprintf(p->wish.to, sizeof(p->wish.to), "%s", json_string_value(address));
 	json_decref(address);
 	replica_spec_fini(&target);
-	if (is_copy) return CTL_OK;
+	if (is_instance) return CTL_OK;
 	ctl_say("%s: %s is not an instance of %s. %s", p->pool, text, p->server,
 		ADVISE(MAKE_COPY, .pool = p->pool, .server = p->server, .address = text));
 	return CTL_REFUSED;
@@ -221,7 +221,7 @@ static enum ctl_exit await_answer(struct promotion *p, uint64_t limit_us)
 		if (clock_now_us() - told_us < LINE_US) continue;
 		out_note("%s: %s: waiting: %s", p->pool, p->server, obstacle(p));
 		told_us = clock_now_us();
-	} while (clock_now_us() - began_us < limit_us && follow_wait(p->ctl, LOOK_MS));
+	} while (clock_now_us() - began_us < limit_us && follow_wait(p->ctl, CHECK_MS));
 	return CTL_OK;
 }
 
@@ -231,7 +231,7 @@ static void await_report(const struct promotion *p)
 {
 	const uint64_t end_us = clock_now_us() + REPORT_US;
 	while (!report_names_primary(p) && clock_now_us() < end_us)
-		if (!follow_wait(p->ctl, LOOK_MS)) return;
+		if (!follow_wait(p->ctl, CHECK_MS)) return;
 }
 
 static enum ctl_exit tell_outcome(const struct promotion *p, bool has_waited)

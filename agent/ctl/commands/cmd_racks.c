@@ -451,7 +451,7 @@ static void say_why_unequal(const struct racks_job *j)
 	else ctl_say("the keys that are left need --lose-keys");
 }
 
-static enum ctl_exit note_unread(const struct racks_job *j, enum ctl_exit e)
+static enum ctl_exit warn_of_unread(const struct racks_job *j, enum ctl_exit e)
 {
 	if (json_array_size(j->filled) > 0)
 		out_note(
@@ -470,7 +470,7 @@ static enum ctl_exit repair(struct racks_job *j, bool lose_keys)
 	if (e == CTL_OK && (has_source || !is_whole)) e = count_losses(j, lose_keys);
 	if (e == CTL_OK && has_source)
 		e = fill_gate_close(j->ctl, &j->source, 1, FILL_SMALL_SAMPLES, j->filled);
-	if (e != CTL_OK) return note_unread(j, e);
+	if (e != CTL_OK) return warn_of_unread(j, e);
 	const bool is_complete =
 	    repair_passes(j) && (!j->plan.clears_hints || hints_clear_flags(j->racks));
 	const bool is_equal = is_complete && j->tally.differ == 0;
@@ -478,7 +478,7 @@ static enum ctl_exit repair(struct racks_job *j, bool lose_keys)
 	print_result(j, is_complete);
 	if (!is_complete) job_failed(j);
 	else if (!is_equal) say_why_unequal(j);
-	if (!is_equal) return note_unread(j, CTL_FAILED);
+	if (!is_equal) return warn_of_unread(j, CTL_FAILED);
 	if (!j->plan.clears_hints && (!is_whole || j->racks->flagged != 0))
 		out_note("note: reports and flags stay until a repair has seen all racks");
 	if (!j->plan.clears_hints || j->racks->flagged == 0) return e;

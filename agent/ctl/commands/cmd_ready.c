@@ -18,7 +18,7 @@
 #include "common/base/clock.h"
 #include "common/model/pool/replication.h"
 
-enum { LOOK_MS = 200, LINE_US = 5000000, ANSWER_SIZE = 1000 };
+enum { CHECK_MS = 200, LINE_US = 5000000, ANSWER_SIZE = 1000 };
 
 #define SAY(text, ...) snprintf(text, ANSWER_SIZE, __VA_ARGS__)
 
@@ -55,47 +55,47 @@ static const struct instance_status *reported_instance(const struct shard_status
 	return found != NULL ? found : &none;
 }
 
-static bool serves(const struct known_server *s, const struct redis_query *look,
+static bool serves(const struct known_server *s, const struct redis_query *query,
 		   const char *address)
 {
-	if (!look->role.is_master || redis_query_is_loading(look)) return false;
+	if (!query->role.is_master || redis_query_is_loading(query)) return false;
 	if (s->report == NULL) return true;
 	if (!pool_is_coordinated(s->ring)) return text_eq(s->report->primary, address);
-	return redis_role_is_labelled_primary(&look->role, &look->label) &&
-	       (!s->has_record || look->label.term > s->record.term ||
-		strcmp(s->record.primary.process, look->role.process) == 0);
+	return redis_role_is_labelled_primary(&query->role, &query->label) &&
+	       (!s->has_record || query->label.term > s->record.term ||
+		strcmp(s->record.primary.process, query->role.process) == 0);
 }
 
 /* True if the instance is a replica that is in sync. `instance` is its entry in the coordinator's
- * report. `look` is the instance's own reply. Both must agree, because the instance may have
+ * report. `query` is the instance's own reply. Both must agree, because the instance may have
  * restarted since the report. */
-static bool is_in_step(const struct known_server *s, const struct redis_query *look,
+static bool is_in_step(const struct known_server *s, const struct redis_query *query,
 		       const struct instance_status *instance)
 {
-	if (!text_eq(instance->role, "replica") || !look->role.is_linked) return false;
+	if (!text_eq(instance->role, "replica") || !query->role.is_linked) return false;
 	if (!pool_is_coordinated(s->ring)) return true;
 	const struct follower_entry *follower =
 	    s->has_record ? primary_record_follower(&s->record, instance->address) : NULL;
 	return follower != NULL && !s->record.alone &&
-	       strcmp(follower->process, look->role.process) == 0;
+	       strcmp(follower->process, query->role.process) == 0;
 }
 
 enum readiness { NOT_READY, READY_PRIMARY, READY_REPLICA };
 
-static enum readiness judge_copy(const struct known_server *s, const struct redis_query *look,
+static enum readiness judge_instance(const struct known_server *s, const struct redis_query *query,
 				 char *text)
 {
-	json_t *name = replica_address_json(&look->endpoint);
+	json_t *name = replica_address_json(&query->endpoint);
 	const char *address = json_string_value(name), *server = s->spec->ring_name;
 	const struct instance_status *instance = reported_instance(s->report, address);
 	const char *problem = text_or(instance->problem, "");
 	enum readiness readiness = NOT_READY;
-	if (look->info == NULL) {
-		SAY(text, "%s does not answer: %s", address, look->why);
-	} else if (serves(s, look, address)) {
+	if (query->info == NULL) {
+		SAY(text, "%s does not answer: %s", address, query->why);
+	} else if (serves(s, query, address)) {
 		readiness = READY_PRIMARY;
 		SAY(text, "%s is the primary of %s", address, server);
-	} else if (is_in_step(s, look, instance)) {
+	} else if (is_in_step(s, query, instance)) {
 		readiness = READY_REPLICA;
 		SAY(text, "%s is a replica of %s, and is in sync", address, server);
 	} else {
@@ -115,7 +115,7 @@ static const struct pool_spec *ring_at(const struct pool_view *v, int index)
 	return index == 1 && v->next != NULL ? v->next->pools : NULL;
 }
 
-static bool find_copy(const struct pool_view *v, const struct endpoint *at,
+static bool find_instance(const struct pool_view *v, const struct endpoint *at,
 		      struct known_server *out)
 {
 	for (int r = 0; (out->ring = ring_at(v, r)) != NULL; r++) {
@@ -128,19 +128,19 @@ static bool find_copy(const struct pool_view *v, const struct endpoint *at,
 }
 
 static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
-				   struct redis_query *look, char *text)
+				   struct redis_query *query, char *text)
 {
 	struct known_server s = { 0 };
-	if (!find_copy(v, &look->endpoint, &s) || s.ring->protocol != PROTOCOL_REDIS) {
+	if (!find_instance(v, &query->endpoint, &s) || s.ring->protocol != PROTOCOL_REDIS) {
 		SAY(text, "no Redis server in force has this address");
 		return CTL_FAILED;
 	}
 	struct arena a = { 0 };
 	const struct shard_statuses reports = replica_status(c->client, &a, v);
 	read_server(c, v->name, reports, &s);
-	look->server = s.spec;
-	redis_query_all(s.ring, look, 1);
-	const enum readiness readiness = judge_copy(&s, look, text);
+	query->server = s.spec;
+	redis_query_all(s.ring, query, 1);
+	const enum readiness readiness = judge_instance(&s, query, text);
 	arena_fini(&a);
 	return readiness != NOT_READY ? CTL_OK : CTL_FAILED;
 }
@@ -148,32 +148,32 @@ static enum ctl_exit ask_with_tree(struct ctl *c, const struct pool_view *v,
 /* Check an instance while the tree is unreachable. Proxies keep using the primary during such an
  * outage, so an instance is ready if its label says that it is the primary. No password is sent,
  * because the password is in the tree. */
-static enum ctl_exit ask_without_tree(const char *pool, struct redis_query *look, char *text)
+static enum ctl_exit ask_without_tree(const char *pool, struct redis_query *query, char *text)
 {
 	static const struct pool_spec no_pool = { 0 };
 	static const struct server_spec no_server = { 0 };
-	look->server = &no_server;
-	redis_query_all(&no_pool, look, 1);
-	if (!redis_role_is_labelled_primary(&look->role, &look->label) ||
-	    strcmp(look->label.pool, pool) != 0)
+	query->server = &no_server;
+	redis_query_all(&no_pool, query, 1);
+	if (!redis_role_is_labelled_primary(&query->role, &query->label) ||
+	    strcmp(query->label.pool, pool) != 0)
 		return CTL_AWAY;
-	SAY(text, "by its label, this Redis is the primary of %s", look->label.server);
+	SAY(text, "by its label, this Redis is the primary of %s", query->label.server);
 	return CTL_OK;
 }
 
 static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
 {
-	struct replica_spec copy;
+	struct replica_spec instance;
 	struct pool_views views;
-	if (!copy_parse(a->operands[1], &copy)) return CTL_USAGE;
-	struct redis_query look = { .endpoint = copy.endpoint };
+	if (!copy_parse(a->operands[1], &instance)) return CTL_USAGE;
+	struct redis_query query = { .endpoint = instance.endpoint };
 	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE, &views);
 	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
-	if (e == CTL_OK) e = ask_with_tree(c, views.items, &look, text);
-	else if (e == CTL_AWAY) e = ask_without_tree(a->operands[0], &look, text);
-	redis_query_fini(&look);
+	if (e == CTL_OK) e = ask_with_tree(c, views.items, &query, text);
+	else if (e == CTL_AWAY) e = ask_without_tree(a->operands[0], &query, text);
+	redis_query_fini(&query);
 	views_fini(&views);
-	replica_spec_fini(&copy);
+	replica_spec_fini(&instance);
 	return e;
 }
 
@@ -183,7 +183,7 @@ static enum ctl_exit ask_ready(struct ctl *c, const struct args *a, char *text)
  * function queries each instance that the report lists as primary or as in sync. */
 static bool is_protected(const struct known_server *s, char *text)
 {
-	struct redis_query looks[REPLICAS_MAX + 1] = { 0 };
+	struct redis_query queries[REPLICAS_MAX + 1] = { 0 };
 	char why[ANSWER_SIZE];
 	uint32_t count = 0;
 	bool is = s->report != NULL && s->report->is_protected;
@@ -193,14 +193,14 @@ static bool is_protected(const struct known_server *s, char *text)
 		json_t *address = replica_address_json(&endpoint);
 		const char *role = reported_instance(s->report, json_string_value(address))->role;
 		if (text_eq(role, "primary") || text_eq(role, "replica"))
-			looks[count++] =
+			queries[count++] =
 			    (struct redis_query){ .server = s->spec, .endpoint = endpoint };
 		json_decref(address);
 	}
-	if (count > 0) redis_query_all(s->ring, looks, count);
+	if (count > 0) redis_query_all(s->ring, queries, count);
 	for (uint32_t i = 0; i < count; i++) {
-		is = is && judge_copy(s, &looks[i], why) != NOT_READY;
-		redis_query_fini(&looks[i]);
+		is = is && judge_instance(s, &queries[i], why) != NOT_READY;
+		redis_query_fini(&queries[i]);
 	}
 	if (!is) SAY(text, "%.100s is not protected: %.800s", s->spec->ring_name, why);
 	return is;
@@ -265,7 +265,7 @@ static enum ctl_exit answer(struct ctl *c, const struct args *a, question_fn ask
 		if (!waits || text[0] == '\0' || clock_now_us() - told_us < LINE_US) continue;
 		out_note("%s: waiting: %s", pool, text);
 		told_us = clock_now_us();
-	} while (waits && follow_wait(c, LOOK_MS));
+	} while (waits && follow_wait(c, CHECK_MS));
 	if (text[0] == '\0') return e;
 	if (c->json)
 		out_json(json_pack("{s:s, s:b, s:s}", "pool", pool, key, e == CTL_OK, "why", text));

@@ -18,7 +18,7 @@ struct replica_change {
 	struct ctl *ctl;
 	const struct ctl_command *command;
 	const char *server;
-	struct replica_spec copy;
+	struct replica_spec instance;
 	/* The address of `instance`, in the form that the coordinator's reports use. */
 	const char *address;
 	/* Applies the change to *s, or prints why it is refused. The array of replicas in *s has
@@ -68,12 +68,12 @@ static enum ctl_exit replica_run(const struct args *a, struct replica_change *ch
 		ctl_say("--rack '%s': %s", rack, fault);
 		return CTL_USAGE;
 	}
-	if (!copy_parse(a->operands[2], &change->copy)) return CTL_USAGE;
+	if (!copy_parse(a->operands[2], &change->instance)) return CTL_USAGE;
 	if (rack != NULL) {
-		free(change->copy.rack);
-		change->copy.rack = xstrdup(rack);
+		free(change->instance.rack);
+		change->instance.rack = xstrdup(rack);
 	}
-	json_t *address = replica_address_json(&change->copy.endpoint);
+	json_t *address = replica_address_json(&change->instance.endpoint);
 	change->command = a->command;
 	change->server = s.replicas_of = a->operands[1];
 	change->address = s.copy = json_string_value(address);
@@ -83,7 +83,7 @@ static enum ctl_exit replica_run(const struct args *a, struct replica_change *ch
 	s.wait = args_option(a, "wait") != NULL;
 	const enum ctl_exit e = spec_change(change->ctl, &s);
 	json_decref(address);
-	replica_spec_fini(&change->copy);
+	replica_spec_fini(&change->instance);
 	return e;
 }
 
@@ -94,12 +94,12 @@ static enum ctl_exit add_plan(const struct replica_change *change, const struct 
 {
 	const struct pool_spec *pool = now->spec->pool;
 	for (uint32_t i = 0; i < pool->server_count; i++) {
-		if (server_instance_index(&pool->servers[i], &change->copy.endpoint) < 0) continue;
+		if (server_instance_index(&pool->servers[i], &change->instance.endpoint) < 0) continue;
 		ctl_say("%s: %s is an address of %s already", now->name, change->address,
 			pool->servers[i].ring_name);
 		return CTL_REFUSED;
 	}
-	s->replicas.items[s->replicas.count++] = change->copy;
+	s->replicas.items[s->replicas.count++] = change->instance;
 	/* Check the new replica only in a Redis pool. memcached cannot have replicas: the
 	 * validation of the spec refuses them later, and explains why. */
 	return pool->protocol == PROTOCOL_REDIS ? replica_guard_new(now, s, s->replicas.count)
@@ -153,7 +153,7 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 				 struct server_spec *s)
 {
 	const bool is_coordinated = pool_is_coordinated(now->spec->pool);
-	int index = server_instance_index(s, &change->copy.endpoint);
+	int index = server_instance_index(s, &change->instance.endpoint);
 	if (index < 0) {
 		ctl_say("%s: %s is not an address of %s", now->name, change->address,
 			change->server);

@@ -89,7 +89,7 @@ struct closing {
 /* If `rc` is an error, record that the node could not be closed. A node that was deleted meanwhile
  * is no error. Returns STORE_OK so that the pass continues, unless the connection is lost
  * (STORE_AWAY). */
-static enum store_rc closing_note(struct closing *s, const char *path, enum store_rc rc)
+static enum store_rc closing_record(struct closing *s, const char *path, enum store_rc rc)
 {
 	const char *why = rc == STORE_REFUSED ? "this digest has no permission for it"
 					      : "its path is too long for twinringctl";
@@ -104,11 +104,11 @@ static enum store_rc close_node(struct closing *s, const char *path, const struc
 	s->seen += now->rc != STORE_NO_NODE;
 	if (now->rc == STORE_AWAY || now->rc == STORE_NO_NODE ||
 	    now->stat.access == STORE_ACCESS_DIGEST)
-		return closing_note(s, path, now->rc);
+		return closing_record(s, path, now->rc);
 	const bool tries = !s->ctl->dry_run && now->rc == STORE_OK;
 	const enum store_rc rc = tries ? client_restrict(s->ctl->client, path) : now->rc;
 	s->closed += rc == STORE_OK;
-	return closing_note(s, path, rc);
+	return closing_record(s, path, rc);
 }
 
 static enum store_rc close_path(struct closing *s, const char *path)
@@ -147,7 +147,7 @@ static bool closing_takes_top(struct closing *s, const char *name)
 static enum store_rc close_below(struct closing *s, const char *path)
 {
 	struct client_names children, paths = { 0 };
-	enum store_rc rc = closing_note(s, path, client_list_any(s->ctl->client, path, &children));
+	enum store_rc rc = closing_record(s, path, client_list_any(s->ctl->client, path, &children));
 	paths.names = xcalloc(children.count + 1, sizeof(*paths.names));
 	for (uint32_t i = 0; i < children.count; i++)
 		if (*path != '\0' || closing_takes_top(s, children.names[i]))

@@ -86,12 +86,12 @@ static void ask_memcached(const struct pool_spec *pool, struct compared *all, ui
 		const struct server_peer peer = { .endpoint = one->endpoint,
 						  .protocol = PROTOCOL_MEMCACHED,
 						  .login = server_login_of(pool, one->server),
-						  .timeout_ms = REDIS_LOOK_MS,
+						  .timeout_ms = REDIS_QUERY_MS,
 						  .answer_max = ANSWER_MAX };
 		one->settings = json_object();
 		server_round_add(round, &one->call, &peer, on_memcached_up, one);
 	}
-	server_round_wait(round, REDIS_LOOK_MS);
+	server_round_wait(round, REDIS_QUERY_MS);
 	server_round_free(&round);
 }
 

@@ -1,7 +1,7 @@
 /* new_settings.h - warns if a new server or replica is configured differently from the pool's
  * existing servers.
  *
- * Threads:   one. Blocks for REDIS_LOOK_MS at most.
+ * Threads:   one. Blocks for REDIS_QUERY_MS at most.
  * Ownership: the pools are borrowed.
  * Errors:    a server whose settings cannot be read is not compared.
  */

@@ -43,7 +43,7 @@ bool single_guard_databases(const struct pool_view *now, const struct pool_spec 
 {
 	const struct pool_spec *ring = view_pool(now);
 	if (!single_change_removes_option(ring, wanted)) return true;
-	struct topology *primaries = primary_topology_look_up(ring, REDIS_LOOK_MS);
+	struct topology *primaries = primary_topology_look_up(ring, REDIS_QUERY_MS);
 	struct redis_query query = { .server = ring->servers,
 				     .endpoint = primaries->pools[0].servers[0].endpoint };
 	if (query.endpoint.host[0] != '\0') redis_query_all(ring, &query, 1);

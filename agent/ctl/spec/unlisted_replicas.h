@@ -1,7 +1,7 @@
 /* unlisted_replicas.h - refuses a spec that omits a Redis replica, before the spec is written. The
  * coordinator makes the same check; common/client/unlisted_replica.h has the reason.
  *
- * Threads:   one. Blocks for REDIS_LOOK_MS at most, for each 200 addresses.
+ * Threads:   one. Blocks for REDIS_QUERY_MS at most, for each 200 addresses.
  * Ownership: the pools are borrowed.
  * Errors:    an address that does not answer is left to the coordinator.
  */
