@@ -47,11 +47,26 @@ static json_t *survey(const struct pool_view *v, const struct pool_spec *ring)
 	return found;
 }
 
+/* The coordinator writes its report a moment after the state. A primary that serves meanwhile, as
+ * in a hand-over from Sentinel, must not be called dead. *found is a survey, made when needed. */
+static struct shard_status unreported(struct arena *a, const struct pool_view *v,
+				      const struct pool_spec *ring, const struct server_spec *s,
+				      json_t **found)
+{
+	const struct shard_status unknown = shard_status_not_reported(a, s);
+	struct shard_status seen = { 0 };
+	if (*found == NULL) *found = arena_hold(a, replica_survey(ring, v->state.lineage));
+	READ_AS(shard_status, a, json_object_get(*found, s->ring_name), &seen);
+	seen.is_protected = false;
+	seen.why = unknown.why;
+	return text_is_set(seen.primary) ? seen : unknown;
+}
+
 static void add_ring(struct store_client *c, struct arena *a, const struct pool_view *v,
 		     const struct pool_spec *ring, struct shard_statuses *out)
 {
 	if (ring == NULL || !pool_is_replicated(ring)) return;
-	json_t *known = pool_is_coordinated(ring) ? read_report(c, v->name) : NULL;
+	json_t *known = pool_is_coordinated(ring) ? read_report(c, v->name) : NULL, *found = NULL;
 	if (known == NULL) known = survey(v, ring);
 	const struct shard_statuses of_first_ring = *out;
 	for (uint32_t i = 0; i < ring->server_count; i++) {
@@ -62,7 +77,7 @@ static void add_ring(struct store_client *c, struct arena *a, const struct pool_
 			continue;
 		struct shard_status *shard = array_add(a, out);
 		if (json_is_object(report)) READ_AS(shard_status, a, report, shard);
-		else *shard = shard_status_not_reported(a, s);
+		else *shard = unreported(a, v, ring, s, &found);
 		shard->server = arena_text(a, s->ring_name);
 	}
 	json_decref(known);

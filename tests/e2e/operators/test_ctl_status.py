@@ -155,7 +155,8 @@ def test_status_tells_how_servers_come(world, files):
 
 def test_servers_lists_them_with_shares_and_state(files):
     files.alpha()
-    assert files.out("servers") == "no servers are in force\n"
+    assert files.out("servers") == ("no servers are in force\n"
+                                    "alpha: NEW: not in force yet: no agent has picked it up\n")
     files("reweight", "alpha", "s3", "2")
     files.apply("alpha", ejected=["s2"])
     servers = {s["server"]: s for s in files.json("servers", "alpha")[0]["servers"]}
