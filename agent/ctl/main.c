@@ -18,6 +18,7 @@ static const struct {
 	{ &cmd_status, "Look" },
 	{ &cmd_expand, "Change the servers of a pool" },
 	{ &cmd_replica_add, "Replicas of a Redis server" },
+	{ &cmd_sentinel_check, "From Sentinel, and back" },
 	{ &cmd_racks_compare, "Racks" },
 	{ &cmd_diff, "Change a pool" },
 	{ &cmd_route_list, "Routes above pools" },

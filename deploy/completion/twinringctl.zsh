@@ -27,6 +27,10 @@ typeset -ga _twinringctl_names=(
 	'replica ready:say whether one instance of a Redis server is ready'
 	'replica protected:say whether replicas protect a server'
 	'promote:make a replica the primary of its server'
+	'sentinel check:check that each master of these Sentinels has a pool'
+	'sentinel close:close the connections that bypass the proxies'
+	'sentinel release:stop promoting, so that Sentinel can take over'
+	'sentinel refresh:write the current primaries into a Sentinel'\''s file'
 	'copies compare:count the keys that differ between racks'
 	'copies repair:make the racks identical, or fill an empty node'
 	'diff:show what the spec, or FILE, would change in the running configuration'
@@ -196,6 +200,23 @@ _twinringctl_command() {
 	'-w[wait until the new primary takes writes, for a minute at most]'
 	'--if-primary=[do nothing unless this instance is the primary; use before restarting it]:HOST\:PORT:'
 	'--lose-writes[promote even if acknowledged writes may be lost]'
+	'--dry-run[write nothing]'
+	) ;;
+	('sentinel check') kind=pool options=(
+	'--user=[the user at these addresses]:USER:'
+	'--password-file=[a file with the password for these addresses]:FILE:_files'
+	) ;;
+	('sentinel close') kind=pool options=(
+	'--user=[the user at these addresses]:USER:'
+	'--password-file=[a file with the password for these addresses]:FILE:_files'
+	'--dry-run[write nothing]'
+	) ;;
+	('sentinel release') kind=pool options=(
+	'--user=[the replicas'\'' masteruser]:USER:'
+	'--password-file=[a file with the replicas'\'' masterauth]:FILE:_files'
+	'--dry-run[write nothing]'
+	) ;;
+	('sentinel refresh') kind=file options=(
 	'--dry-run[write nothing]'
 	) ;;
 	('copies compare') kind=file options=(

@@ -71,4 +71,4 @@ def test_data_is_given_up_only_after_bring_it_back():
     for name, row in advice.TABLE.items():
         assert row.effect in ("SHOWS", "MENDS", "LOSES", "DROPS")
         assert row.effect != "LOSES" or "bring it back" in row.prose, name
-        assert row.effect in ("LOSES", "DROPS") or "lose" not in row.command, name
+        assert row.effect in ("LOSES", "DROPS") or not re.search(r"\blose", row.command), name
