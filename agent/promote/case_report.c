@@ -142,6 +142,7 @@ bool case_report(const struct server_case *c, struct replica_set_report *out)
 		if (!c->instances[i]->is_listed) continue;
 		struct replica_report *instance = &out->instances[out->instance_count++];
 		report_instance(c, primary, c->instances[i], instance);
+		foreign_report_add(&out->foreign, &c->instances[i]->foreign.found);
 		if (has_failed) report_data(c, newest, c->instances[i], &instance->data);
 	}
 	if (newest) memcpy(out->newest, newest->address, sizeof(out->newest));

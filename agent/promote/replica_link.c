@@ -253,11 +253,26 @@ static void ask_user_rules(struct replica_link *l)
 	server_conn_command(l->conn, on_user_rules, l, "ACL", "LIST");
 }
 
+static void on_client_list(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (!a->why) foreign_watch_read(&l->instance->foreign, a->bytes);
+}
+
+static void ask_client_list(struct replica_link *l)
+{
+	struct instance *instance = l->instance;
+	if (l->batch_kind == STEP_NONE && instance->is_answering &&
+	    foreign_watch_wants_list(&instance->foreign, &instance->view, clock_now_us()))
+		server_conn_command(l->conn, on_client_list, l, "CLIENT", "LIST");
+}
+
 static void probe(struct replica_link *l)
 {
 	struct batch b = { 0 };
 	ask_rights(l);
 	ask_user_rules(l);
+	ask_client_list(l);
 	for (size_t i = 0; i < PROBE_ROWS; i++) {
 		const char *const *w = probe_rows[i].words;
 		batch_add(&b, w[0], w[1], w[2], w[3]);
@@ -440,6 +455,7 @@ static void on_down(void *ctx, const char *why)
 	l->instance->is_busy = l->instance->is_stalled = false;
 	l->instance->is_refusing = server_conn_errno(l->conn) == ECONNREFUSED;
 	l->instance->forbidden[0] = '\0';
+	l->instance->foreign = (struct foreign_watch){ 0 };
 	io_timer_stop(&l->timer);
 	io_timer_stop(&l->late);
 	fail(l, why);

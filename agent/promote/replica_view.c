@@ -60,6 +60,8 @@ static const struct {
 	{ "maxmemory", AT(traits.maxmemory_bytes) },
 	{ "evicted_keys", AT(evicted_count) },
 	{ "unexpected_error_replies", AT(skipped_count) },
+	{ "connected_clients", AT(client_count) },
+	{ "total_connections_received", AT(accepted_count) },
 	{ "sync_full", AT(full_sync_count) },
 };
 

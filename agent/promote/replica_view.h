@@ -74,6 +74,7 @@ struct replica_view {
 	/* memory in use, and the part of it that does not count against maxmemory */
 	uint64_t used_bytes, buffer_bytes;
 	uint64_t evicted_count;
+	uint64_t client_count, accepted_count; /* connections now, and since its start */
 	uint64_t info_calls;	  /* the count of INFO calls; a drop shows a CONFIG RESETSTAT */
 	uint64_t skipped_count;	  /* replicated commands that have failed on this instance */
 	uint64_t full_sync_count; /* full syncs that it has begun for its replicas */

@@ -58,12 +58,14 @@ static void on_timer(int fd, short what, void *owner)
 	free(text);
 }
 
-static json_t *without_lags(const json_t *report)
+/* Leaves out what changes too often for a write at once. */
+static json_t *without_figures(const json_t *report)
 {
 	json_t *rest = json_deep_copy(report);
 	const json_t *instances = json_object_get(rest, "copies");
 	for (size_t i = 0; i < json_array_size(instances); i++)
 		json_object_del(json_array_get(instances, i), "lag_bytes");
+	json_object_del(rest, "foreign");
 	return rest;
 }
 
@@ -76,7 +78,7 @@ void report_node_set(struct report_node *n, const char *server,
 		json_decref(now);
 		return;
 	}
-	json_t *old_rest = without_lags(old), *now_rest = without_lags(now);
+	json_t *old_rest = without_figures(old), *now_rest = without_figures(now);
 	n->is_urgent |= !json_equal(old_rest, now_rest);
 	n->has_new_lag = true;
 	json_decref(old_rest);

@@ -13,6 +13,7 @@
 #ifndef TWINRING_AGENT_PROMOTE_SERVER_CASE_H
 #define TWINRING_AGENT_PROMOTE_SERVER_CASE_H
 
+#include "agent/promote/foreign_watch.h"
 #include "agent/promote/replica_view.h"
 #include "common/client/replica_progress.h"
 #include "common/model/pool/fault.h"
@@ -101,6 +102,7 @@ struct instance {
 	uint64_t failing_since_ms;   /* the same moment as Unix time, for reports */
 	char why[INSTANCE_WHY_SIZE]; /* why it does not answer, or why its last batch failed */
 	char forbidden[INSTANCE_WHY_SIZE]; /* the commands that it refuses */
+	struct foreign_watch foreign;
 
 	struct instance_memory memory;
 };

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/list.h"
+#include "common/client/foreign_client.h"
 #include "common/client/server_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -120,6 +121,7 @@ static void want_server(struct conflicts *c, const struct pool_spec *pool,
 	static const struct server_conn_events events = { .on_up = box_ask };
 	struct server_peer peer = { .protocol = PROTOCOL_REDIS,
 				    .login = server_login_of(pool, s),
+				    .client_name = foreign_client_own_name(s),
 				    .timeout_ms = TIMEOUT_MS,
 				    .answer_max = ANSWER_MAX };
 	struct asked_box *b, *next;

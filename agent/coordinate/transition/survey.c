@@ -8,6 +8,7 @@
 #include "agent/server/size_settings.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/client/foreign_client.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/usage/key_mention.h"
@@ -451,6 +452,7 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 		snprintf(a->facts.why, sizeof(a->facts.why), "no answer in time");
 		struct server_peer peer = { .protocol = PROTOCOL_REDIS,
 					    .login = server_login_of(pool, server),
+					    .client_name = foreign_client_own_name(server),
 					    .timeout_ms = TIMEOUT_MS,
 					    .answer_max = ANSWER_MAX };
 		primary_watch_aim(s->primaries, pool, server, &peer);

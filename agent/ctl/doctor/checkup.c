@@ -5,6 +5,7 @@
 #include "agent/ctl/doctor/sampling.h"
 #include "agent/server/primary_topology.h"
 #include "common/base/memory.h"
+#include "common/client/foreign_client.h"
 #include "common/client/server_round.h"
 #include "common/import/dynomite/racks.h"
 #include "common/model/pool/ring_body.h"
@@ -105,7 +106,8 @@ static const struct server_sample *plan_sample(struct checkup *c,
 	struct server_sample *s = &c->samples[c->sample_count];
 	*s = (struct server_sample){ .peer = { .endpoint = server->endpoint,
 					       .protocol = pool->protocol,
-					       .login = server_login_of(pool, server) },
+					       .login = server_login_of(pool, server),
+					       .client_name = foreign_client_own_name(server) },
 				     .wanted_count =
 					 pool_is_cluster(pool) ? 0 : options->sample_keys,
 				     .is_cluster_seed = pool_is_cluster(pool),

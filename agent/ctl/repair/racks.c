@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/client/foreign_client.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
@@ -44,9 +45,11 @@ static void rack_init(struct rack *rack, const struct pool_spec *p, bool names_s
 		rack->nodes[i].rack_pool = p;
 		rack->nodes[i].name =
 		    xasprintf("rack %s, node %.*s", rack->name, (int)address.n, address.p);
-		rack->nodes[i].door = (struct server_peer){ .endpoint = s->endpoint,
-							    .protocol = p->protocol,
-							    .login = server_login_of(p, s) };
+		rack->nodes[i].door =
+		    (struct server_peer){ .endpoint = s->endpoint,
+					  .protocol = p->protocol,
+					  .login = server_login_of(p, s),
+					  .client_name = foreign_client_own_name(s) };
 		scratch_fini(&address);
 	}
 }

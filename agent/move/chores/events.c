@@ -7,6 +7,7 @@
 #include "agent/move/chores/script_markers.h"
 #include "agent/server/redis_settings.h"
 #include "common/base/log.h"
+#include "common/client/foreign_client.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/redis_replies.h"
 
@@ -173,6 +174,8 @@ static void connect_instances(struct events_server *n)
 						      server_instance_at(n->node->spec, i).endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = n->node->login,
+						  .client_name =
+						      foreign_client_own_name(n->node->spec),
 						  .timeout_ms = MOVER_TIMEOUT_MS,
 						  .answer_max = MOVER_ANSWER_MAX };
 		snprintf(c->events.name, sizeof(c->events.name), "%.60s (%.80s, port %u)",

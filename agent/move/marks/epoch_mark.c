@@ -7,6 +7,7 @@
 #include "agent/move/marks/leftovers.h"
 #include "agent/server/replica_wait.h"
 #include "agent/server/redis_needs.h"
+#include "common/client/foreign_client.h"
 #include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -480,6 +481,7 @@ static struct mark_node *node_connect(struct epoch_mark *e, const struct pool_sp
 	struct mark_node *n = &e->nodes[e->node_count++];
 	peer.protocol = PROTOCOL_REDIS;
 	peer.login = server_login_of(pool, s);
+	peer.client_name = foreign_client_own_name(s);
 	peer.answer_max = MARK_ANSWER_MAX;
 	n->e = e;
 	n->name = s->ring_name;

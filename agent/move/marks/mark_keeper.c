@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/client/foreign_client.h"
 #include "common/client/server_conn.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
@@ -95,6 +96,7 @@ static void add_ring(struct mark_keeper *k, struct io_loop *l, const struct mark
 		struct kept_server *s = &k->servers[k->server_count++];
 		struct server_peer peer = { .protocol = PROTOCOL_REDIS,
 					    .login = server_login_of(pool, spec),
+					    .client_name = foreign_client_own_name(spec),
 					    .timeout_ms = TIMEOUT_MS,
 					    .answer_max = ANSWER_MAX,
 					    .retry_ms = RETRY_MS };

@@ -9,6 +9,7 @@
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
+#include "common/client/foreign_client.h"
 #include "common/model/pool/ring_body.h"
 #include "common/proto/redis/redis_replies.h"
 #include "common/ring/ring_handover.h"
@@ -270,6 +271,7 @@ void mover_node_connect(struct mover_node *n)
 	struct mover_job *m = n->m;
 	struct server_peer peer = { .protocol = m->protocol,
 				    .login = n->login,
+				    .client_name = foreign_client_own_name(n->spec),
 				    .timeout_ms = MOVER_TIMEOUT_MS,
 				    .answer_max = MOVER_ANSWER_MAX };
 	primary_watch_aim(m->primaries, n->pool, n->spec, &peer);

@@ -1,5 +1,7 @@
 #include "common/model/pool/replica_report.h"
 
+#include <stdio.h>
+
 #include "common/base/memory.h"
 
 const char *replica_role_name(enum replica_role role)
@@ -9,6 +11,35 @@ const char *replica_role_name(enum replica_role role)
 					     [REPLICA_ROLE_SYNCING] = "syncing",
 					     [REPLICA_ROLE_AWAY] = "away" };
 	return names[role];
+}
+
+void foreign_report_add_host(struct foreign_report *r, struct slice host)
+{
+	char text[FOREIGN_HOST_SIZE];
+	snprintf(text, sizeof(text), "%.*s", (int)host.n, host.n > 0 ? host.p : "");
+	text_make_printable(text);
+	for (uint32_t i = 0; i < r->host_count; i++)
+		if (strcmp(r->hosts[i], text) == 0) return;
+	if (r->host_count == FOREIGN_HOSTS_MAX) r->has_more_hosts = true;
+	else memcpy(r->hosts[r->host_count++], text, sizeof(text));
+}
+
+void foreign_report_add(struct foreign_report *sum, const struct foreign_report *more)
+{
+	sum->count += more->count;
+	sum->has_more_hosts |= more->has_more_hosts;
+	for (uint32_t i = 0; i < more->host_count; i++)
+		foreign_report_add_host(sum, slice_of(more->hosts[i]));
+}
+
+static json_t *foreign_to_json(const struct foreign_report *r)
+{
+	if (r->count == 0) return NULL;
+	json_t *hosts = json_array();
+	for (uint32_t i = 0; i < r->host_count; i++)
+		json_array_append_new(hosts, json_string(r->hosts[i]));
+	return json_pack("{s:I, s:o, s:o*}", "count", (json_int_t)r->count, "hosts", hosts, "more",
+			 r->has_more_hosts ? json_true() : NULL);
 }
 
 /* Convert a text to JSON; "" becomes null. Invalid UTF-8 is repaired, because the text may have
@@ -53,9 +84,9 @@ json_t *replica_set_report_to_json(const struct replica_set_report *r)
 	json_t *instances = json_array();
 	for (uint32_t i = 0; i < r->instance_count; i++)
 		json_array_append_new(instances, instance_to_json(&r->instances[i]));
-	return json_pack("{s:o, s:I, s:b, s:o, s:b, s:o, s:o*}", "primary",
-			 text_or_null(r->primary), "term", (json_int_t)r->term, "protected",
-			 r->is_protected, "why", text_or_null(r->why), "needs_operator",
-			 r->needs_operator, "copies", instances, "newest",
-			 r->newest[0] ? text_or_null(r->newest) : NULL);
+	return json_pack(
+	    "{s:o, s:I, s:b, s:o, s:b, s:o, s:o*, s:o*}", "primary", text_or_null(r->primary),
+	    "term", (json_int_t)r->term, "protected", r->is_protected, "why", text_or_null(r->why),
+	    "needs_operator", r->needs_operator, "copies", instances, "newest",
+	    r->newest[0] ? text_or_null(r->newest) : NULL, "foreign", foreign_to_json(&r->foreign));
 }

@@ -11,8 +11,8 @@
  *
  * The report is a node of the tree (the fleet's shared state). It is only displayed: no program
  * bases a decision on it. The coordinator writes it for pools with `promoted_by: agent` or
- * `operator`. If only "lag_bytes" has changed, the coordinator rewrites the node at most every
- * REPLICA_REPORT_LAG_MS. It writes any other change at once.
+ * `operator`. If only "lag_bytes" or "foreign" has changed, the coordinator rewrites the node at
+ * most every REPLICA_REPORT_LAG_MS. It writes any other change at once.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: a report has no pointers. JSON that is returned is a new reference.
@@ -59,6 +59,17 @@ struct replica_report {
 	struct replica_data data;
 };
 
+/* The connections that bypass the proxies. The list of hosts is short, because the reports on all
+ * servers must fit into one node. */
+enum { FOREIGN_HOSTS_MAX = 3, FOREIGN_HOST_SIZE = 48 };
+
+struct foreign_report {
+	uint32_t count; /* 0: the JSON has no member "foreign" */
+	uint32_t host_count;
+	bool has_more_hosts;
+	char hosts[FOREIGN_HOSTS_MAX][FOREIGN_HOST_SIZE];
+};
+
 struct replica_set_report {
 	char primary[INSTANCE_ADDRESS_SIZE]; /* "" (null in JSON): no instance takes writes now */
 	uint64_t term;			     /* 0: replication is not set up yet */
@@ -71,7 +82,11 @@ struct replica_set_report {
 	char newest[INSTANCE_ADDRESS_SIZE];
 	struct replica_report instances[PRIMARIES_FOLLOWERS_MAX + 1];
 	uint32_t instance_count;
+	struct foreign_report foreign; /* at all instances */
 };
+
+void foreign_report_add_host(struct foreign_report *r, struct slice host);
+void foreign_report_add(struct foreign_report *sum, const struct foreign_report *more);
 
 const char *replica_role_name(enum replica_role role);
 /* One member of "servers". */

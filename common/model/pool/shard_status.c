@@ -20,6 +20,13 @@ const struct schema instance_status_schema = SCHEMA(
 	MEMBER_OF(data, instance_data, .is_private = true));
 #undef SELF
 
+#define SELF struct foreign_status
+static const struct schema foreign_status_schema = SCHEMA(
+	MEMBER(count, .is_figure = true),
+	MEMBER(hosts),
+	MEMBER(has_more_hosts, .key = "more", .if_empty = OMITTED));
+#undef SELF
+
 #define SELF struct shard_status
 const struct schema shard_status_schema = SCHEMA(
 	MEMBER(primary, .if_empty = AS_NULL),
@@ -29,6 +36,7 @@ const struct schema shard_status_schema = SCHEMA(
 	MEMBER(needs_operator),
 	MEMBER_LIST_OF(instances, instance_status, .key = "copies"),
 	MEMBER(newest, .if_empty = OMITTED),
+	MEMBER_OF(foreign, foreign_status, .if_empty = OMITTED),
 	MEMBER(help, .if_empty = OMITTED));
 #undef SELF
 

@@ -31,6 +31,13 @@ struct instance_statuses {
 	size_t count;
 };
 
+/* The connections that bypass the proxies, at all instances. */
+struct foreign_status {
+	int64_t count;
+	struct texts hosts;
+	bool has_more_hosts;
+};
+
 struct shard_status {
 	const char *server;
 	const char *primary; /* empty: no instance takes writes now */
@@ -40,6 +47,7 @@ struct shard_status {
 	bool needs_operator;
 	struct instance_statuses instances;
 	const char *newest;
+	struct foreign_status *foreign; /* NULL: none */
 	const char *help;
 };
 

@@ -102,6 +102,32 @@ static void find_weak_replicas(struct judgement *j)
 		if (!lacks_primary(shard) && !is_unprotected(j->p, shard)) say_instances(j, shard);
 }
 
+static void find_foreign_connections(struct judgement *j)
+{
+	struct texts servers = { 0 }, hosts = { 0 };
+	long long count = 0;
+	bool has_more_hosts = false;
+	array_each (shard, j->p->shards) {
+		if (shard->foreign == NULL) continue;
+		texts_add(j->a, &servers, shard->server);
+		count += shard->foreign->count;
+		has_more_hosts |= shard->foreign->has_more_hosts;
+		array_each (host, shard->foreign->hosts) {
+			if (array_find(hosts, *host) != NULL) continue;
+			if (hosts.count == NAMES_SHOWN) has_more_hosts = true;
+			else texts_add(j->a, &hosts, *host);
+		}
+	}
+	if (servers.count == 0) return;
+	say(j,
+	    "%lld connection%s to %s bypass%s the proxies, from %s%s; a promotion can lose %s "
+	    "writes",
+	    count, count == 1 ? "" : "s", texts_join(j->a, servers, ", ", NAMES_SHOWN),
+	    count == 1 ? "es" : "", texts_join(j->a, hosts, ", ", NAMES_SHOWN),
+	    has_more_hosts ? " and other hosts" : "", count == 1 ? "its" : "their");
+	say(j, "%s", ADVISE(CLOSE_FOREIGN, .pool = j->p->pool));
+}
+
 /* --- a Redis Cluster ----------------------------------------------------------------------- */
 
 static void find_cluster_down(struct judgement *j)
@@ -488,6 +514,7 @@ static const struct condition {
 	{ find_restarts, WORD_OK, RANK_OK },
 	{ find_cluster_failed_nodes, WORD_OK, RANK_OK },
 	{ find_weak_replicas, WORD_OK, RANK_OK },
+	{ find_foreign_connections, WORD_OK, RANK_OK },
 	{ find_reported_warnings, WORD_OK, RANK_OK },
 };
 

@@ -10,14 +10,15 @@ struct condition_case {
 	const char *help; /* a part of the advice; NULL: it is not checked */
 };
 
-#define SHARD(members) "'replicated': {'s0': {" members "}}"
+#define SHARD(members)	 "'replicated': {'s0': {" members "}}"
 #define CLUSTER(members) "'cluster': {'has_map': true, " members "}"
-#define FAULT "'faults': [{'server': 's0', 'error': 'OOM', 'help': 'add memory'}]"
-#define MOVE "'phase': 'dual', 'change': {'added': [{'server': 's9'}]}"
+#define FAULT		 "'faults': [{'server': 's0', 'error': 'OOM', 'help': 'add memory'}]"
+#define MOVE		 "'phase': 'dual', 'change': {'added': [{'server': 's9'}]}"
 
 static const struct condition_case pool_cases[] = {
 	{ "'warnings': []", "OK", "4 servers", NULL },
-	{ SHARD("'why': 'gone', 'help': 'start it'"), "DOWN", "s0 has no primary: gone", "start it" },
+	{ SHARD("'why': 'gone', 'help': 'start it'"), "DOWN", "s0 has no primary: gone",
+	  "start it" },
 	{ CLUSTER("'is_down': true"), "DOWN", "the Cluster is down", NULL },
 	{ CLUSTER("'slots_without_owner': 2"), "DEGRADED", "2 slots have no owner", NULL },
 	{ FAULT, "DEGRADED", "s0 is out of memory", "add memory" },
@@ -38,8 +39,8 @@ static const struct condition_case pool_cases[] = {
 	{ "'transition': {'paused': true, " MOVE "}", "PAUSED", "+ s9   stopped", "resume p" },
 	{ "'transition': {" MOVE "}", "MOVING", "+ s9   keys are moving", NULL },
 	{ SHARD("'primary': 'h:1'"), "AT RISK", "s0 is not protected", NULL },
-	{ "'differing_keys': 1, 'repair': 'twinringctl copies repair p'", "AT RISK", "1 key differs",
-	  "copies repair p" },
+	{ "'differing_keys': 1, 'repair': 'twinringctl copies repair p'", "AT RISK",
+	  "1 key differs", "copies repair p" },
 	{ "'lacking_keys': 2", "AT RISK", "has missed writes of 2 keys", NULL },
 	{ "'coordinator_silent': true", "WAITING", "the coordinator does not answer", NULL },
 	{ "'blocked_on': ['web1']", "WAITING", "waits for host web1", NULL },
@@ -52,8 +53,12 @@ static const struct condition_case pool_cases[] = {
 	{ "'slow_confirmation': {'server': 's0'}", "OK", "warning: writes to s0", NULL },
 	{ "'restarted': {'s0': 1000}", "OK", "warning: s0 restarted at", NULL },
 	{ CLUSTER("'failed_nodes': ['h:1']"), "OK", "warning: the node h:1 has failed", NULL },
-	{ SHARD("'primary': 'h:1', 'protected': true, 'copies': [{'address': 'h:3', 'role': 'away'}]"),
+	{ SHARD("'primary': 'h:1', 'protected': true, 'copies': [{'address': 'h:3', 'role': "
+		"'away'}]"),
 	  "OK", "warning: s0: h:3 is away", NULL },
+	{ SHARD("'primary': 'h:1', 'protected': true, 'foreign': {'count': 2, 'hosts': ['h'], "
+		"'more': true}"),
+	  "OK", "warning: 2 connections to s0 bypass the proxies, from h and other hosts", NULL },
 	{ "'warnings': ['w']", "OK", "warning: w", NULL },
 };
 
@@ -64,15 +69,16 @@ static const struct condition_case host_cases[] = {
 	{ HOST("'live': false"), "ATTENTION", "host a is silent", NULL },
 	{ HOST("'live': true, 'problem': 'x'"), "ATTENTION", "host a: x", NULL },
 	{ HOST("'live': true, 'dead_proxies': [{'name': 'q'}]"), "DEAD PROXY", "q is dead", NULL },
-	{ HOST("'live': true, 'proxies': [{'name': 'q', 'error': 'x'}]"), "ATTENTION", "q: x", NULL },
+	{ HOST("'live': true, 'proxies': [{'name': 'q', 'error': 'x'}]"), "ATTENTION", "q: x",
+	  NULL },
 	{ HOST("'live': true, 'proxies': [{'lag': 1}]"), "WAITING", "1 proxy is behind", NULL },
 	{ "'agents': [{'agent': 'a', 'live': true}]", "ATTENTION", "no agent coordinates", NULL },
 };
 
 static void judge(struct fleet_status *f, const char *pool_members, const char *members)
 {
-	char *text = (char *)arena_printf(&f->arena, "{'pools': [{'pool': 'p', 'servers': 4, %s}], %s}",
-					  pool_members, members);
+	char *text = (char *)arena_printf(
+	    &f->arena, "{'pools': [{'pool': 'p', 'servers': 4, %s}], %s}", pool_members, members);
 	for (char *quote = text; (quote = strchr(quote, '\'')) != NULL;) *quote = '"';
 	const json_t *doc = arena_hold(&f->arena, json_loads(text, 0, NULL));
 	ck_assert_msg(doc != NULL, "%s", text);
@@ -86,14 +92,16 @@ static void check_screens(const struct condition_case *c, json_t *part, json_t *
 	const bool is_good = text_eq(c->word, "OK") || text_eq(c->word, "SLOW");
 	const char *word = NULL, *page_word = NULL;
 	json_t *help = NULL;
-	ck_assert_int_eq(json_unpack(part, "{s:{s:s, s:o}}", "health", "word", &word, "help", &help), 0);
+	ck_assert_int_eq(
+	    json_unpack(part, "{s:{s:s, s:o}}", "health", "word", &word, "help", &help), 0);
 	ck_assert_int_eq(json_unpack(words, "{s:s}", "word", &page_word), 0);
 	ck_assert_str_eq(word, is_good ? "OK" : c->word);
 	ck_assert_str_eq(page_word, c->word);
 	char *page = json_dumps(words, 0);
 	ck_assert_msg(strstr(page, c->sentence) != NULL, "%s", page);
 	if (c->help != NULL) {
-		ck_assert_msg(strstr(text_or(json_string_value(help), ""), c->help) != NULL, "%s", page);
+		ck_assert_msg(strstr(text_or(json_string_value(help), ""), c->help) != NULL, "%s",
+			      page);
 		ck_assert_ptr_nonnull(strstr(page, c->help));
 	}
 	free(page);
@@ -142,7 +150,8 @@ int main(void)
 {
 	Suite *s = suite_create("verdict");
 	TCase *t = tcase_create("verdict");
-	tcase_add_loop_test(t, a_pool_has_one_verdict, 0, sizeof(pool_cases) / sizeof(pool_cases[0]));
+	tcase_add_loop_test(t, a_pool_has_one_verdict, 0,
+			    sizeof(pool_cases) / sizeof(pool_cases[0]));
 	tcase_add_loop_test(t, the_hosts_have_one_verdict, 0,
 			    sizeof(host_cases) / sizeof(host_cases[0]));
 	tcase_add_test(t, a_slow_server_does_not_hide_a_silent_host);
