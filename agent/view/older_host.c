@@ -49,9 +49,21 @@ static bool splits_unwatched(const struct pool_spec *p)
 	return p != NULL && p->transactions == TRANSACTIONS_SPLIT_UNWATCHED;
 }
 
+static const char *find_new_rule(const struct pool_spec *p)
+{
+	const struct redis_users *users = p != NULL ? pool_users(p) : NULL;
+	for (uint32_t i = 0; users != NULL && i < users->count; i++) {
+		if (redis_user_databases(users->list[i])->is_confined) return "the rule 'db='";
+		if (redis_user_rate(users->list[i]) > 0) return "the rule 'rate='";
+	}
+	return NULL;
+}
+
 /* The name of a feature that `wanted` turns on, and that the previous release lacks; or NULL. */
 static const char *find_new_feature(const struct spec *wanted, const struct pool_spec *in_force)
 {
+	const char *rule = find_new_rule(in_force) == NULL ? find_new_rule(wanted->pool) : NULL;
+	if (rule != NULL) return rule;
 	if (wanted->has_default_transactions || splits_unwatched(in_force)) return NULL;
 	return splits_unwatched(wanted->pool) ? "transactions: split_unwatched" : NULL;
 }

@@ -71,7 +71,7 @@ static void address_text(const struct endpoint *endpoint, char out[INSTANCE_ADDR
 
 /* Adds an instance to the report, and returns it. Returns NULL if the report is full. */
 static struct replica_report *add_instance(struct replica_set_report *r,
-				       const struct replica_spec *spec)
+					   const struct replica_spec *spec)
 {
 	if (r->instance_count == INSTANCES_MAX) return NULL;
 	struct replica_report *c = &r->instances[r->instance_count++];
@@ -207,7 +207,7 @@ static bool all_are_settled(const void *ctx)
 
 /* Query each primary that the search has found. Returns how many entries of `queries` are used. */
 static uint32_t query_primaries(const struct pool_spec *pool, struct searched_server *servers,
-				  struct redis_query *queries)
+				struct redis_query *queries)
 {
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < pool->server_count; i++) {

@@ -206,6 +206,15 @@ POOL = [[
     chart("Requests that wait for each server", "Sent and not yet answered.", "none", legend="{{server}}",
           each='sum by (server) (twinring_server_out_queue{pool="$pool"})'),
 ], [
+    chart("Users: requests", "Per second, with redis_users or sasl_users.", "reqps",
+          legend="{{user}}", each=rate("twinring_user_requests_total", "user", **P)),
+    chart("Users: errors and delays", "Per second. A delay is a wait for the user's rate.", "reqps",
+          **{f"{{{{user}}}} {what}": rate(f"twinring_user_{what}_total", "user", **P)
+             for what in ("errors", "delays")}),
+    chart("Users: traffic", "Requests and replies.", "Bps",
+          **{f"{{{{user}}}} {way}": rate(f"twinring_user_{what}_bytes_total", "user", **P)
+             for way, what in (("in", "request"), ("out", "response"))}),
+], [
     chart("Gutter: proxies that use it", "For each server: the proxies that serve its keys from other servers.",
           "none", legend="{{server}}", each='sum by (server) (twinring_server_away{pool="$pool"})'),
     chart("Gutter: pending deletes", "For writes that a server has missed. Proxies send them when it is back.",

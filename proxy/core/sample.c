@@ -101,11 +101,9 @@ void request_note_slow(struct core *core, const struct request *req, const struc
 				  .err = a->err,
 				  .key_count = req->key_count,
 				  .key = request_noted_key(req),
-				  .client = client->address,
-				  .client_pid = client->pid };
+				  .client = *client };
 	if (a->server && (a->err || !req->waited_elsewhere))
 		strlcpy(r.server, a->server, sizeof(r.server));
-	memcpy(r.client_name, client->name, sizeof(r.client_name));
 	if (req->has_script) memcpy(r.script, req->kept_script, sizeof(req->kept_script));
 	notable_add_slow(stats->notable, &r);
 	heavy_add_slow(stats->heavy, &r, core_now(core));

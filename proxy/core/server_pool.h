@@ -165,6 +165,8 @@ struct server_pool {
 	uint32_t lanes;		     /* connections a worker may hold to each server */
 	uint64_t unheard_max_bytes;  /* for each connection: conn_takes_async() */
 	struct stats_pool *stats;
+	struct stats_user **users; /* [user_count], as in pool_users() */
+	uint32_t user_count;
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */
 	bool in_transition;		/* it, or the pool that it is the next of, is          */

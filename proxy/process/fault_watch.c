@@ -14,6 +14,7 @@
 #include "proxy/stats/hit_watch.h"
 #include "proxy/stats/refusals.h"
 #include "proxy/stats/slowness.h"
+#include "proxy/stats/user_stats.h"
 
 /* LOOK_US is the least time between two checks. The caller's timer fires once a second, but may
  * fire a little early. LOOK_US is under a second, so that such an early call still runs its check.
@@ -217,6 +218,7 @@ void fault_watch_run(struct fault_watch *w, const struct config *config, const s
 	for (uint32_t i = 0; check.history_us > 0 && i < s->topology->pool_count; i++) {
 		slowness_step(s->pools[i]->stats, check.now_us, check.wall_ms);
 		command_times_step(s->pools[i]->stats, check.now_us, check.history_us);
+		stats_users_step(s->pools[i]->stats, check.now_us);
 	}
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
 		if (s->pools[i]->spec->server_count > 0) check_pool(s->pools[i], &check);

@@ -85,14 +85,14 @@ static void put_slowlog(struct local_reply *a, uint64_t most)
 	put_array(a, count);
 	for (uint32_t i = 0; i < count; i++) {
 		char client[NET_NAME_MAX];
-		net_addr_name(&list[i].client, client);
+		net_addr_name(&list[i].client.address, client);
 		put_array(a, 6);
 		put_int(a, (int64_t)list[i].id);
 		put_int(a, (int64_t)(list[i].at_ms / 1000));
 		put_int(a, (int64_t)list[i].took_us);
 		put_slow_command(a, &list[i]);
 		put_bulk(a, client);
-		put_bulk(a, list[i].client_name);
+		put_bulk(a, list[i].client.name);
 	}
 	free(list);
 }

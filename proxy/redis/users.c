@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/proto/redis/resp_effects.h"
 #include "proxy/redis/own_client.h"
 
 static const char wrong_password[] =
@@ -87,6 +88,39 @@ static bool may_run(const struct redis_user *u, const struct op_info *info)
 	       redis_user_may_run(u, info->access == OP_READ ? RESP_KEYS : RESP_FLUSHDB);
 }
 
+static bool may_name_database(const struct database_set *allowed, struct slice word)
+{
+	int64_t number = 0;
+	return arg_integer(word, &number) && database_set_has(allowed, (uint64_t)number);
+}
+
+/* Commands behind a SELECT in a transaction need the right to the database before it as well, since
+ * they run there if the server refuses the SELECT. */
+static bool may_use_databases(const struct session *s, const struct command *cmd)
+{
+	const struct database_set *allowed = redis_user_databases(s->user);
+	const struct op_info *info = cmd->info;
+	if (!allowed->is_confined) return true;
+	switch (info->id) {
+	case RESP_FLUSHALL:
+	case RESP_MONITOR:
+	case RESP_SLOWLOG_GET: return false;
+	case RESP_SELECT: return may_name_database(allowed, cmd->argv[1]);
+	case RESP_MOVE:
+		if (!may_name_database(allowed, cmd->argv[2])) return false;
+		break;
+	case RESP_COPY:
+		for (uint32_t i = 3; i + 1 < cmd->argc; i++)
+			if (resp_is(cmd->argv[i], "db") &&
+			    !may_name_database(allowed, cmd->argv[i + 1]))
+				return false;
+		break;
+	}
+	const bool uses_own = cmd->key_count > 0 || info->id == RESP_LEARNT ||
+			      resp_runs_script(info) || redis_command_uses_database(info->id);
+	return !uses_own || database_set_has(allowed, s->database);
+}
+
 static bool user_may(const struct session *s, const struct command *cmd, struct scratch *out)
 {
 	const uint16_t id = cmd->info->id;
@@ -99,6 +133,10 @@ static bool user_may(const struct session *s, const struct command *cmd, struct 
 		scratch_printf(out,
 			       "-NOPERM this user has no permissions to run the '%.*s' command\r\n",
 			       (int)(end ? (size_t)(end - name) : strlen(name)), name);
+		return false;
+	}
+	if (!may_use_databases(s, cmd)) {
+		scratch_puts(out, SLICE("-NOPERM No permissions to access database\r\n"));
 		return false;
 	}
 	/* Of some commands of modules it is not known which words are keys. */

@@ -142,11 +142,19 @@ static bool client_is_quiet(const struct request *req, const struct answer *a)
 	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);
 }
 
-/* For Redis' INFO. `text` may be any reply. */
+/* -ERR, CLIENT_ERROR, SERVER_ERROR, ERROR */
+static bool is_error(const struct server_pool *pool, struct slice reply)
+{
+	if (pool->codec->protocol == PROTOCOL_REDIS) return slice_begins(reply, SLICE("-"));
+	return (reply.n > 6 && reply.p[6] == '_') || slice_begins(reply, SLICE("ERROR"));
+}
+
+/* For the client's user, and for Redis' INFO. `info` may be NULL. */
 static void client_count_error(const struct client_conn *c, const struct server_pool *pool,
 			       const struct op_info *info, struct slice text)
 {
-	if (pool->codec->protocol == PROTOCOL_REDIS && text.n > 0 && text.p[0] == '-')
+	client_count_for_user(c, USER_errors, 1);
+	if (info && pool->codec->protocol == PROTOCOL_REDIS && is_error(pool, text))
 		error_counts_add(pool->stats, c->worker->core.index, info->id, text);
 }
 
@@ -228,16 +236,21 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 		/* A good reply has turned into an error: client_count_answer() has not seen that.
 		 */
 		if (a->err && a->kind != REPLY_ERROR) client_on_failure(c, req, e);
-		if (a->err && client_ends_on_error(c, req, a)) return;
+		if (a->err && client_ends_on_error(c, req, a)) {
+			client_count_for_user(c, USER_errors, 1);
+			return;
+		}
 		if ((c->session.apart & APART_BINARY) &&
 		    a->chain) { /* memcached/binary.c has written the error */
+			client_count_for_user(c, USER_errors, 1);
 			outq_move(&core->bufs, q, a->chain, client_chunk(q));
 			return;
 		}
 		scratch_clear(&core->text);
 		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->on_failure,
 						 req->key_count, &core->text);
-		client_count_error(c, req->pool, req->info, scratch_slice(&core->text));
+		if (is_error(req->pool, scratch_slice(&core->text)))
+			client_count_error(c, req->pool, req->info, scratch_slice(&core->text));
 		outq_copy(&core->bufs, q, core->text.p, core->text.n, client_chunk(q));
 	} else if (a->chain) {
 		outq_move(&core->bufs, q, a->chain, client_chunk(q));
@@ -274,6 +287,8 @@ static void client_describe(const struct client_conn *c, struct notable_client *
 	if (out->address.ss.ss_family == AF_UNIX && io_peer_process(fd, &process) == 0)
 		out->pid = process.pid;
 	if (names && names->name) strlcpy(out->name, names->name, sizeof(out->name));
+	if (c->session.user)
+		strlcpy(out->user, redis_user_name(c->session.user), sizeof(out->user));
 }
 
 /* The request is slow, or a sample. */
@@ -413,10 +428,10 @@ void client_on_answer(struct frame *f, struct request *req, const struct answer 
 void client_say(struct client_conn *c, const struct op_info *info, struct slice text)
 {
 	const struct route *entry = worker_entry(c->worker, c->listener);
-	if (entry && info) client_count_error(c, entry->pool, info, text);
-	/* -ERR, CLIENT_ERROR, SERVER_ERROR */
-	if (entry && text.n > 6 && (text.p[0] == '-' || text.p[6] == '_'))
+	if (entry && is_error(entry->pool, text)) {
+		client_count_error(c, entry->pool, info, text);
 		refusals_record_reply(entry->pool->stats->refusals, text);
+	}
 	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
 }
 

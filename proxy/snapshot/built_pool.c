@@ -23,6 +23,7 @@
 #include "proxy/snapshot/labelled.h"
 #include "proxy/snapshot/server_replicas.h"
 #include "proxy/spool/pending_deletes.h"
+#include "proxy/stats/user_stats.h"
 
 /* Most steps of a transition change no ring, and a ring is the dearest part of a pool. */
 struct shared_ring {
@@ -159,6 +160,14 @@ static bool prepares_to_leave_one_server(const struct pool_spec *spec)
 	       t->rules.phases[0] == PHASE_PREPARE;
 }
 
+static void server_pool_add_users(struct server_pool *p, const struct redis_users *users)
+{
+	p->user_count = users->count;
+	p->users = xcalloc(users->count + 1, sizeof(*p->users));
+	for (uint32_t i = 0; i < users->count; i++)
+		p->users[i] = stats_user_get(p->stats, redis_user_name(users->list[i]));
+}
+
 /* Add a ring to `b`: the one in force first. */
 static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 			   const struct snapshot_input *in, const struct pool_site *site,
@@ -210,6 +219,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 	p->servers = xcalloc(spec->server_count, sizeof(*p->servers));
 	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);
 	p->stats = stats_pool_get(in->stats, spec->name, p->codec);
+	server_pool_add_users(p, pool_users(spec));
 	p->reads_replicas = reads_replicas(spec);
 	const bool is_in_force = index == 0;
 	p->has_local_cache =
@@ -423,6 +433,8 @@ static void server_pool_fini(struct server_pool *p, struct identities *identitie
 		identity_release(identities, p->servers[k].id);
 		server_replicas_fini(&p->servers[k], identities);
 	}
+	for (uint32_t i = 0; i < p->user_count; i++) stats_user_unref(p->users[i]);
+	free(p->users);
 	stats_pool_unref(p->stats);
 	tls_context_unref(&p->tls);
 	free(p->servers);

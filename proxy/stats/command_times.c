@@ -4,8 +4,6 @@
 
 #include "common/proto/redis/resp_commands.h"
 
-enum { SAMPLE_US = 10000000 };
-
 /* A sample: the counters at one moment. */
 struct command_sample {
 	uint64_t at_us, slow_requests;
@@ -66,7 +64,7 @@ void command_times_step(struct stats_pool *pool, uint64_t now_us, uint64_t step_
 		samples[0] = xcalloc(1, sizeof(*samples[0]));
 		samples[0]->at_us = now_us - step_us;
 	}
-	if (now_us / SAMPLE_US == samples[0]->at_us / SAMPLE_US) return;
+	if (now_us / COMMAND_NOTE_US == samples[0]->at_us / COMMAND_NOTE_US) return;
 	free(samples[COMMAND_NOTES - 1]);
 	for (uint32_t i = COMMAND_NOTES - 1; i > 0; i--) samples[i] = samples[i - 1];
 	samples[0] = sample_new(pool, now_us);

@@ -84,7 +84,8 @@ static uint64_t address_hash(const struct notable_client *c)
 static uint64_t client_hash(const struct notable_client *c)
 {
 	if (c->name[0] != '\0')
-		return XXH3_64bits_withSeed(c->name, strlen(c->name), address_hash(c));
+		return XXH3_64bits_withSeed(c->name, strlen(c->name), address_hash(c)) ^
+		       XXH3_64bits(c->user, strlen(c->user));
 	return address_hash(c) ^ (uint64_t)(c->pid > 0 ? c->pid : net_addr_port(&c->address)) << 32;
 }
 

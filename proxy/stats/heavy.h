@@ -13,12 +13,6 @@
 
 enum { HEAVY_LARGE = 16, HEAVY_SLOWEST = 16, HEAVY_CLIENTS = 2 * TALLY_PLACES };
 
-struct notable_client {
-	struct net_addr address;
-	int pid;		       /* the client's process id on a Unix socket; else 0 */
-	char name[NOTABLE_NAME_BYTES]; /* the name that the client has set for itself, or "" */
-};
-
 /* A large request or a large reply. */
 struct large_value {
 	uint64_t at_ms; /* Unix time */

@@ -1,6 +1,7 @@
 #include "proxy/stats/manual.h"
 
 #include "proxy/stats/prometheus.h"
+#include "proxy/stats/user_stats.h"
 
 /* The documentation of every metric, from the tables that make them. */
 
@@ -52,6 +53,12 @@ void stats_render_doc(struct scratch *out)
 		const struct prom_family *f = &prom_families[i];
 		scratch_printf(out, "| `%s` | %s | %s | %s |\n", f->name, f->type,
 			       *f->labels ? f->labels : "-", f->help);
+	}
+	for (uint32_t i = 0; i < USER_METRIC_MAX; i++) {
+		scratch_puts(out, SLICE("| `"));
+		prom_row_name(out, "user", &stats_user_metrics[i]);
+		scratch_printf(out, "` | counter | pool, user | %s |\n",
+			       stats_user_metrics[i].help);
 	}
 }
 

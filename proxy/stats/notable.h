@@ -31,6 +31,13 @@ struct noted_key {
 	char text[NOTABLE_KEY_BYTES];
 };
 
+struct notable_client {
+	struct net_addr address;
+	int pid;		       /* the client's process id on a Unix socket; else 0 */
+	char name[NOTABLE_NAME_BYTES]; /* the name that the client has set for itself, or "" */
+	char user[NOTABLE_NAME_BYTES]; /* a configured user, or "" */
+};
+
 struct slow_request {
 	uint64_t id;		    /* counts up in its pool: notable_add_slow() */
 	uint64_t at_ms;		    /* unix time: when it was answered           */
@@ -41,9 +48,7 @@ struct slow_request {
 	uint32_t key_count;
 	struct noted_key key;		 /* the first              */
 	char server[NOTABLE_NAME_BYTES]; /* that answered last; "": none */
-	struct net_addr client;
-	char client_name[NOTABLE_NAME_BYTES];  /* as the client calls itself; or "" */
-	int client_pid;			       /* on a Unix socket; else 0 */
+	struct notable_client client;
 	char script[NOTABLE_SCRIPT_BYTES + 1]; /* what EVALSHA or FCALL has called; or "" */
 };
 

@@ -6,6 +6,7 @@
 #include "common/net/http_pages.h"
 #include "common/net/tls.h"
 #include "proxy/stats/faults.h"
+#include "proxy/stats/user_stats.h"
 
 /* A family's samples must stand together under one HELP and TYPE, hence family by family, and pools
  * inside. */
@@ -524,6 +525,17 @@ static void prom_pool_row(struct prom_writer *w, enum pool_metric m, struct scra
 	}
 }
 
+static void prom_user_row(struct prom_writer *w, enum user_metric m, struct scratch *name)
+{
+	prom_row_head(w, "user", &stats_user_metrics[m], name);
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		for (const struct stats_user *u = p->users; u; u = u->hh.next) {
+			prom_series(w->out, name->p, "", "pool", p->name, "user", u->name, NULL);
+			prom_value(w->out, stats_user_sum(u, m));
+		}
+	}
+}
+
 /* The brief page has only the rows that alerts need, for the servers that they concern. */
 static bool is_brief_row(enum server_metric m)
 {
@@ -569,6 +581,7 @@ static void prom_write(struct prom_writer w)
 		f->emit(&w, f);
 	}
 	for (uint32_t m = 0; m < POOL_METRIC_MAX; m++) prom_pool_row(&w, m, &name);
+	for (uint32_t m = 0; m < USER_METRIC_MAX; m++) prom_user_row(&w, m, &name);
 	for (uint32_t m = 0; m < SERVER_METRIC_MAX; m++) prom_server_row(&w, m, &name);
 	for (uint32_t m = 0; m < WORKER_METRIC_MAX; m++) prom_worker_row(&w, m, &name);
 	scratch_fini(&name);

@@ -39,9 +39,7 @@ const struct metric_info stats_worker_metrics[WORKER_METRIC_MAX] = {
 
 };
 
-/* Zeroed, on cache lines of its own. Counters are few and made at start and reload: no memory for
- * them means no memory for anything. */
-static void *stats_alloc(size_t count, size_t size)
+void *stats_alloc(size_t count, size_t size)
 {
 	size_t bytes = (count * size + 63) & ~(size_t)63;
 	void *p = aligned_alloc(64, bytes ? bytes : 64);

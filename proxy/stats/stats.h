@@ -91,7 +91,7 @@ struct slowness {
 	uint8_t steps;		    /* a bit for each slow step; the newest is the lowest */
 };
 
-enum { COMMAND_NOTES = 6 };
+enum { COMMAND_NOTES = 6, COMMAND_NOTE_US = 10000000 }; /* samples that cover a minute */
 
 struct command_sample;
 struct fault_state;
@@ -124,6 +124,7 @@ struct stats_pool {
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */
+	struct stats_user *users;     /* the same: user_stats.h */
 	struct stats *owner;	      /* NULL: replaced, or the registry is gone */
 	uint32_t refs;
 	bool
@@ -160,6 +161,9 @@ struct stats {
 extern const struct metric_info stats_pool_metrics[POOL_METRIC_MAX];
 extern const struct metric_info stats_server_metrics[SERVER_METRIC_MAX];
 extern const struct metric_info stats_worker_metrics[WORKER_METRIC_MAX];
+
+/* Zeroed, on cache lines of its own. Running out of memory aborts. */
+void *stats_alloc(size_t count, size_t size);
 
 struct stats *stats_new(uint32_t workers);
 void stats_free(struct stats **s);

@@ -41,6 +41,7 @@
 #include "proxy/routes/multi.h"
 #include "proxy/session/guesses.h"
 #include "proxy/session/holds.h"
+#include "proxy/session/pace.h"
 #include "proxy/session/replies.h"
 #include "proxy/worker/dispatch.h"
 #include "proxy/worker/login.h"
@@ -83,6 +84,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 {
 	const struct op_info *info = cmd->info;
 	client_count_request(c, entry->pool, info);
+	if (c->session.user) client_use_turn(c, cmd);
 	c->session.last_command = (uint16_t)(info->id + 1);
 	if (!c->session.unlimited && !client_may(c, entry, cmd)) return;
 	if (monitors_exist(c->worker)) monitors_show(c, entry, cmd);
@@ -271,6 +273,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
+	if (c->session.user && r == PARSE_OK && client_awaits_turn(c)) return 0;
 	if (r == PARSE_OK && (cmd.info->route == OP_LOCAL || cmd.info->route == OP_ALL) &&
 	    (way->codec->protocol == PROTOCOL_REDIS
 		 ? client_local_must_wait(c, &cmd)
@@ -538,6 +541,7 @@ static bool client_send(struct client_conn *c)
 			return false;
 		}
 		client_count(c, POOL_client_response_bytes, (uint64_t)sent);
+		client_count_for_user(c, USER_response_bytes, (uint64_t)sent);
 		outq_consume(&c->worker->core.bufs, &c->out, (size_t)sent);
 		c->active_s = client_now_s(c);
 		if (!much) continue;
@@ -661,6 +665,7 @@ static void client_end_commands(struct client_conn *c)
 	client_end_slots_wait(c);
 	client_end_guard(c);
 	client_end_long_read(c);
+	client_end_pace(c);
 	tracking_end(c);
 	client_end_transaction(c);
 }

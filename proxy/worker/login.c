@@ -3,6 +3,7 @@
 #include "common/proto/memcached/codec_mc_binary.h"
 #include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/users.h"
+#include "proxy/session/pace.h"
 #include "proxy/session/replies.h"
 
 bool client_may(struct client_conn *c, const struct route *entry, const struct command *cmd)
@@ -47,9 +48,7 @@ bool client_stay_user(struct client_conn *c, struct slice name)
 {
 	const struct route *home = find_home(c);
 	const struct pool_spec *pool = home ? home->pool->spec : NULL;
-	const bool redis = pool && pool->protocol == PROTOCOL_REDIS;
-	const struct redis_user *u =
-	    pool ? redis_users_find(redis ? &pool->users : &pool->sasl_users, name) : NULL;
+	const struct redis_user *u = pool ? redis_users_find(pool_users(pool), name) : NULL;
 	c->session.user = u;
 	c->session.unlimited = u && redis_user_may_all(u);
 	return u || !home;
@@ -113,6 +112,8 @@ void clients_stay_users(struct worker *w, const struct snapshot *old)
 		/* It may have subscribed to what its user may not hear any more, or have queued
 		 * what he may not do any more. */
 		if (new_rules) client_spoil_transaction(c);
-		if (!stays || (new_rules && c->session.subscribed)) client_close(c);
+		if (is && redis_user_rate(is) != redis_user_rate(was)) client_renew_pace(c);
+		if (!stays || (new_rules && (c->session.subscribed || c->is_monitor)))
+			client_close(c);
 	}
 }

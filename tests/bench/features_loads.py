@@ -14,7 +14,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-from features_sites import PATIENCE_S, Site
+from features_sites import PASSWORD, PATIENCE_S, Site
 from queues_clients import BenchError, encode
 
 UNTIMED = math.nan
@@ -110,6 +110,19 @@ def keyed(make: Maker, store: Maker | None = None,
             greet(connection)
         yield from repeat(connection, make(keys))
     return load
+
+
+def logged_in(login: Exchange, make: Maker, store: Maker) -> Load:
+    """As keyed(), for a pool with users."""
+    return keyed(make, lambda keys: joined(login, store(keys)))
+
+
+def redis_login(name: str) -> Exchange:
+    return encode(("AUTH", name, PASSWORD)), OK
+
+
+def mc_login(name: str) -> Exchange:
+    return mc_set(b"login", f"{name} {PASSWORD}".encode())
 
 
 def large_value(store: Callable[[bytes, bytes], Exchange],

@@ -193,6 +193,23 @@ def cluster() -> list[Row]:
             *rows("mset", (100, 1000), "keys", sites.cluster, keyed(loads.mset), ring)]
 
 
+def users() -> list[Row]:
+    """Each rule has a pool of its own, so that a release without it can run the other rows."""
+    found = []
+    for name, rule in {"": "", "confined-": "db=0", "rate-": "rate=10000000"}.items():
+        site = sites.pool("redis", redis_users=sites.users(app=rule))
+        for command, make in {"get": each(loads.redis_get), "set": SETS}.items():
+            found += rows(name + command, *PIPELINE, site,
+                          loads.logged_in(loads.redis_login("app"), make, SETS), PLAIN_REDIS,
+                          keyed(make, SETS))
+    site = sites.pool("memcached", sasl_users={"app": sites.PASSWORD_HASH})
+    for command, make in {"get": each(loads.mc_get), "set": MC_SETS}.items():
+        found += rows(f"memcached-{command}", *PIPELINE, site,
+                      loads.logged_in(loads.mc_login("app"), make, MC_SETS), PLAIN_MEMCACHED,
+                      keyed(make, MC_SETS))
+    return found
+
+
 def operators() -> list[Row]:
     asked = {"status": loads.ctl("status"), "status-json": loads.ctl("status", "--json"),
              "servers": loads.ctl("servers"), "trace": loads.ctl("trace", "p", "key"),
@@ -209,4 +226,4 @@ def operators() -> list[Row]:
 
 GROUPS = {group.__name__.replace("_", "-"): group()
           for group in (memcached, redis, sessions, replicas, caching, slow_log, tls, routes, racks,
-                        cluster, operators)}
+                        cluster, users, operators)}

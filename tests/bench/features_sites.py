@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -25,6 +26,8 @@ from resharding_systems import SLOTS, Server, wait_until
 SHARDS = 3
 PATIENCE_S = 60
 NEVER_SLOW_MS = 60000  # a busy machine or callgrind must not fill the slow log
+PASSWORD = "bench"
+PASSWORD_HASH = "#" + hashlib.sha256(PASSWORD.encode()).hexdigest()
 Json = dict[str, Any]
 
 
@@ -217,6 +220,11 @@ def pool(protocol: str, count: int = SHARDS, proxy: Json | None = None, **option
         return rig.twinring(servers, {"pool": "p"}, proxy,
                             pools={"p": pool_of(protocol, servers, **options)})
     return build
+
+
+def users(**rules: str) -> Json:
+    """Redis users who may do everything, apart from these rules."""
+    return {name: f"on {PASSWORD_HASH} ~* &* +@all {more}" for name, more in rules.items()}
 
 
 def route(protocol: str, tree: Json) -> Builder:

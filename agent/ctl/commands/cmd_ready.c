@@ -83,7 +83,7 @@ static bool is_in_step(const struct known_server *s, const struct redis_query *q
 enum readiness { NOT_READY, READY_PRIMARY, READY_REPLICA };
 
 static enum readiness judge_instance(const struct known_server *s, const struct redis_query *query,
-				 char *text)
+				     char *text)
 {
 	json_t *name = replica_address_json(&query->endpoint);
 	const char *address = json_string_value(name), *server = s->spec->ring_name;
@@ -116,7 +116,7 @@ static const struct pool_spec *ring_at(const struct pool_view *v, int index)
 }
 
 static bool find_instance(const struct pool_view *v, const struct endpoint *at,
-		      struct known_server *out)
+			  struct known_server *out)
 {
 	for (int r = 0; (out->ring = ring_at(v, r)) != NULL; r++) {
 		for (uint32_t i = 0; i < out->ring->server_count; i++) {

@@ -94,7 +94,8 @@ static enum ctl_exit add_plan(const struct replica_change *change, const struct 
 {
 	const struct pool_spec *pool = now->spec->pool;
 	for (uint32_t i = 0; i < pool->server_count; i++) {
-		if (server_instance_index(&pool->servers[i], &change->instance.endpoint) < 0) continue;
+		if (server_instance_index(&pool->servers[i], &change->instance.endpoint) < 0)
+			continue;
 		ctl_say("%s: %s is an address of %s already", now->name, change->address,
 			pool->servers[i].ring_name);
 		return CTL_REFUSED;

@@ -147,7 +147,8 @@ static bool closing_takes_top(struct closing *s, const char *name)
 static enum store_rc close_below(struct closing *s, const char *path)
 {
 	struct client_names children, paths = { 0 };
-	enum store_rc rc = closing_record(s, path, client_list_any(s->ctl->client, path, &children));
+	enum store_rc rc =
+	    closing_record(s, path, client_list_any(s->ctl->client, path, &children));
 	paths.names = xcalloc(children.count + 1, sizeof(*paths.names));
 	for (uint32_t i = 0; i < children.count; i++)
 		if (*path != '\0' || closing_takes_top(s, children.names[i]))

@@ -131,6 +131,7 @@ const struct ctl_command cmd_slow = {
 	    "  key      gets 10 % of the pool's requests, or 1 % if other keys get far fewer\n"
 	    "  value    a request or reply of 100 kB or more\n"
 	    "  client   sends half of the pool's requests or more\n"
+	    "  user     sends more than all other users, or is slowed by its rate\n"
 	    "A key of another host is hidden, unless its proxies have `page_keys: true` and the\n"
 	    "tree has a digest. `twinringctl top` shows the full tables.\n",
 	.most = 1,

@@ -118,7 +118,7 @@ static json_t *top_hot(const struct top *t)
 
 static void top_add_usage(json_t *doc, const json_t *usage)
 {
-	static const char *const lists[] = { "large", "clients", "commands" };
+	static const char *const lists[] = { "large", "clients", "users", "commands" };
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
 		json_object_set(doc, lists[i], json_object_get(usage, lists[i]));
 }
@@ -461,6 +461,16 @@ static void draw_client(struct picture *p, const json_t *e)
 	     out_string(e, "client"));
 }
 
+static void draw_user(struct picture *p, const json_t *e)
+{
+	draw(p, COLOR_NONE, "%-16.16s %8s %7s %6s %6s %8s  %s", out_string(e, "pool"),
+	     figure_rate(figure_of(e, "per_s")).text,
+	     figure_rate(figure_of(e, "errors_per_s")).text,
+	     figure_bytes(figure_of(e, "request_bytes_per_s")).text,
+	     figure_bytes(figure_of(e, "response_bytes_per_s")).text,
+	     figure_rate(figure_of(e, "delays_per_s")).text, out_string(e, "user"));
+}
+
 static void draw_command(struct picture *p, const json_t *e)
 {
 	char mean[16];
@@ -488,6 +498,7 @@ static const struct top_table {
 	{ "hot", "POOL, SERVER          %  HOT KEY", draw_hot },
 	{ "large", "POOL, SERVER       SIZE  CLIENT: LARGE REQUEST OR REPLY", draw_large },
 	{ "clients", "POOL                  %    REQ/S  BUSY CLIENT", draw_client },
+	{ "users", "POOL                REQ/S   ERR/S   IN/S  OUT/S DELAYS/S  USER", draw_user },
 	{ "commands", "POOL              CALLS/S  MEAN MS     MS/S  COMMAND", draw_command },
 	{ "slow", "TIME           MS SERVER'S  POOL, SERVER     SLOW REQUEST", draw_slow },
 };
@@ -641,23 +652,25 @@ const struct ctl_command cmd_top = {
 	.name = "top",
 	.operands = "[POOL]",
 	.help = "show requests, servers, keys, clients and commands, refreshed every second",
-	.more = "Asks the proxies of this host (--run-dir), or one (--socket). That needs no "
-		"source, so\n"
-		"it also works for a proxy with a configuration file of its own. For pools and "
-		"servers,\n"
-		"rates and MS cover the last second. P50, P99 and the other tables cover the last "
-		"minute.\n"
-		"ERR/S: failed requests, excluding client errors. For a server, this includes "
-		"requests\n"
-		"that the gutter then served.\n"
-		"IN/S, OUT/S: bytes of requests and replies, also per server on a wide terminal.\n"
-		"local cache: reads answered from the proxies' own cache, and the cache's memory.\n"
-		"HOT KEY, BUSY CLIENT: the sampled share of the pool's keys or requests.\n"
-		"COMMAND: MS/S is the total time of the command's calls, in ms per second.\n"
-		"SLOW REQUEST: a request that took at least the proxy's slow_ms. SERVER'S is the "
-		"part\n"
-		"of that time after the request was sent to the server.\n"
-		"--json prints one object per line. Press q to quit.\n",
+	.more =
+	    "Asks the proxies of this host (--run-dir), or one (--socket). That needs no "
+	    "source, so\n"
+	    "it also works for a proxy with a configuration file of its own. For pools and "
+	    "servers,\n"
+	    "rates and MS cover the last second. P50, P99 and the other tables cover the last "
+	    "minute.\n"
+	    "ERR/S: failed requests, excluding client errors. For a server, this includes "
+	    "requests\n"
+	    "that the gutter then served.\n"
+	    "IN/S, OUT/S: bytes of requests and replies, also per server on a wide terminal.\n"
+	    "local cache: reads answered from the proxies' own cache, and the cache's memory.\n"
+	    "HOT KEY, BUSY CLIENT: the sampled share of the pool's keys or requests.\n"
+	    "USER: ERR/S includes the user's own mistakes. DELAYS/S: waits for the user's rate.\n"
+	    "COMMAND: MS/S is the total time of the command's calls, in ms per second.\n"
+	    "SLOW REQUEST: a request that took at least the proxy's slow_ms. SERVER'S is the "
+	    "part\n"
+	    "of that time after the request was sent to the server.\n"
+	    "--json prints one object per line. Press q to quit.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.options = top_options,

@@ -180,6 +180,11 @@ bool redis_command_exists(const char *name)
 	return false;
 }
 
+bool redis_command_uses_database(uint16_t id)
+{
+	return categories_of(id) & (CAT_KEYSPACE | CAT_READ | CAT_WRITE);
+}
+
 uint32_t redis_categories(uint16_t id, const char *names_out[REDIS_CATEGORIES])
 {
 	uint32_t found = categories_of(id), n = 0;
@@ -191,7 +196,7 @@ uint32_t redis_categories(uint16_t id, const char *names_out[REDIS_CATEGORIES])
 
 /* --- a user -------------------------------------------------------------------------------- */
 
-enum { HASH_BYTES = 32, RULES_MAX = 64 * 1024, USERS_MAX = 1000 };
+enum { HASH_BYTES = 32, RULES_MAX = 64 * 1024, USERS_MAX = 1000, RATE_MAX = 10000000 };
 
 struct patterns {
 	char **list;
@@ -204,6 +209,10 @@ enum user_kind { REDIS_USER, MEMCACHED_USER };
 struct redis_user {
 	enum user_kind kind;
 	char *name, *rules;
+	struct scratch rights; /* the rules without `rate=` */
+	uint32_t index;	       /* in its list */
+	uint32_t rate;	       /* requests a second; 0: no limit */
+	struct database_set databases;
 	bool on, needs_no_password;
 	unsigned char (*hashes)[HASH_BYTES]; /* of his passwords: any of them is good */
 	uint32_t hash_count;
@@ -230,6 +239,8 @@ static void user_free(struct redis_user *u)
 {
 	patterns_clear(&u->keys);
 	patterns_clear(&u->channels);
+	database_set_fini(&u->databases);
+	scratch_fini(&u->rights);
 	free(u->hashes);
 	free(u->rules);
 	free(u->name);
@@ -296,6 +307,8 @@ static bool read_word(struct redis_user *u, const char *rule)
 	else if (strcasecmp(rule, "resetkeys") == 0) patterns_clear(&u->keys);
 	else if (strcasecmp(rule, "allchannels") == 0) patterns_add(&u->channels, "*");
 	else if (strcasecmp(rule, "resetchannels") == 0) patterns_clear(&u->channels);
+	else if (strcasecmp(rule, "alldbs") == 0) database_set_fini(&u->databases);
+	else if (strcasecmp(rule, "resetdbs") == 0) database_set_read(&u->databases, "");
 	else if (strcasecmp(rule, "allcommands") == 0) set_category(u, "all", true);
 	else if (strcasecmp(rule, "nocommands") == 0) set_category(u, "all", false);
 	else /* ACL LIST may say these; they are about RESTORE on the server */
@@ -304,9 +317,29 @@ static bool read_word(struct redis_user *u, const char *rule)
 	return true;
 }
 
+static bool is_rule(const char *rule, const char *name)
+{
+	return strncasecmp(rule, name, strlen(name)) == 0;
+}
+
+static const char *read_rate(struct redis_user *u, const char *digits)
+{
+	uint64_t rate = 0;
+	if (!slice_number(slice_of(digits), &rate) || rate == 0 || rate > RATE_MAX)
+		return "must give requests a second, from 1 to 10000000, as in 'rate=5000'";
+	u->rate = (uint32_t)rate;
+	return NULL;
+}
+
 /* NULL: it is good. */
 static const char *read_rule(struct redis_user *u, const char *rule)
 {
+	if (is_rule(rule, "rate=")) return read_rate(u, rule + strlen("rate="));
+	scratch_printf(&u->rights, "%s ", rule);
+	if (is_rule(rule, "db="))
+		return database_set_read(&u->databases, rule + strlen("db="))
+			   ? NULL
+			   : "must list numbers of databases without blanks, as in 'db=1,2'";
 	switch (rule[0]) {
 	case '#':
 		return add_hash(u, rule + 1) ? NULL
@@ -326,17 +359,16 @@ static const char *read_rule(struct redis_user *u, const char *rule)
 static const char *read_memcached_rule(struct redis_user *u, const char *rule)
 {
 	bool known = rule[0] == '#' || rule[0] == '>' || strcasecmp(rule, "on") == 0 ||
-		     strcasecmp(rule, "off") == 0;
+		     strcasecmp(rule, "off") == 0 || is_rule(rule, "rate=");
 	return known ? read_rule(u, rule)
 		     : "is no rule of memcached users, who may do everything: write '#' and the "
-		       "SHA-256 of a password, 'on' or 'off'";
+		       "SHA-256 of a password, 'on', 'off' or 'rate=N'";
 }
 
 /* Nobody may get around his rules by a script. */
 static void user_finish(struct redis_user *u)
 {
-	bool all = u->keys.all && u->channels.all;
-	for (int i = 0; i < ID_NOT_KNOWN; i++) all &= u->runs[i];
+	const bool all = redis_user_may_all(u);
 	for (int i = 0; i < ID_NOT_KNOWN && !all && !u->wants_scripts; i++)
 		if (commands[i].categories & CAT_SCRIPTING) u->runs[i] = false;
 	/* What they are answered with says that there are no such commands. */
@@ -366,7 +398,8 @@ static struct redis_user *user_new(enum user_kind kind, const char *name, const 
 		wrong = kind == REDIS_USER ? read_rule(u, rule) : read_memcached_rule(u, rule);
 		number++;
 		/* Any other word may be a password that stands in place of its hash. */
-		if (wrong && (strchr("+-%(~&", rule[0]) || strcmp(rule, "nopass") == 0))
+		if (wrong && (strchr("+-%(~&", rule[0]) || strcmp(rule, "nopass") == 0 ||
+			      is_rule(rule, "db=") || is_rule(rule, "rate=")))
 			snprintf(why, cap, "the rule '%.80s' of '%.80s' %s", rule, name, wrong);
 		else if (wrong)
 			snprintf(why, cap, "word %u in the rules of '%.80s' %s", number, name,
@@ -394,6 +427,7 @@ static void users_fini(void *field)
 static void users_add(struct redis_users *users, struct redis_user *u)
 {
 	users->list = xreallocarray(users->list, users->count + 1, sizeof(*users->list));
+	u->index = users->count;
 	users->list[users->count++] = u;
 }
 
@@ -490,7 +524,23 @@ const char *redis_user_name(const struct redis_user *u)
 
 bool redis_user_same(const struct redis_user *a, const struct redis_user *b)
 {
-	return strcmp(a->name, b->name) == 0 && strcmp(a->rules, b->rules) == 0;
+	return strcmp(a->name, b->name) == 0 &&
+	       slice_eq(scratch_slice(&a->rights), scratch_slice(&b->rights));
+}
+
+uint32_t redis_user_index(const struct redis_user *u)
+{
+	return u->index;
+}
+
+uint32_t redis_user_rate(const struct redis_user *u)
+{
+	return u->rate;
+}
+
+const struct database_set *redis_user_databases(const struct redis_user *u)
+{
+	return &u->databases;
 }
 
 bool redis_user_needs_no_password(const struct redis_user *u)
@@ -513,7 +563,7 @@ bool redis_user_may_all(const struct redis_user *u)
 {
 	for (int i = 0; i < ID_NOT_KNOWN; i++)
 		if (!u->runs[i]) return false;
-	return u->keys.all && u->channels.all;
+	return u->keys.all && u->channels.all && !u->databases.is_confined;
 }
 
 bool redis_user_may_run(const struct redis_user *u, uint16_t id)

@@ -8,12 +8,15 @@
  * The user `app` has the password whose SHA-256 is HASH. He may use keys that begin with "user:",
  * the channel "news", every command that only reads, and SET.
  *
+ * `db=1,2` keeps a user to these databases, as in Valkey. `rate=N` is our own: it limits the user's
+ * requests a second at each proxy, and is no restriction of rights.
+ *
  * One thing differs from Redis. The servers run scripts with the rights of the proxy, and so a
  * script could use any key and any command. That is why `+@all` gives a user no scripts if anything
  * else is kept from him: he needs `+@scripting`, or the name of a command.
  *
  * The users of a memcached pool stand in `sasl_users`. Who has logged in may do everything, so
- * their rules are only `#HASH`, `on` and `off`, and they are `on` if nothing is said.
+ * their rules are only `#HASH`, `rate=N`, `on` and `off`, and they are `on` if nothing is said.
  *
  * Threads:   constant once read.
  * Ownership: a pool_spec owns its users.
@@ -24,6 +27,7 @@
 
 #include "common/base/slice.h"
 #include "common/model/document/settings.h"
+#include "common/model/pool/database_set.h"
 
 struct redis_user;
 
@@ -39,7 +43,12 @@ extern const struct setting_ops redis_users_ops, sasl_users_ops;
 const struct redis_user *redis_users_find(const struct redis_users *users, struct slice name);
 
 const char *redis_user_name(const struct redis_user *u);
-/* Have both the same name and the same rules? */
+/* Its place in the list. */
+uint32_t redis_user_index(const struct redis_user *u);
+/* Requests a second; 0: no limit. */
+uint32_t redis_user_rate(const struct redis_user *u);
+const struct database_set *redis_user_databases(const struct redis_user *u);
+/* Have both the same name and the same rules, apart from their rates? */
 bool redis_user_same(const struct redis_user *a, const struct redis_user *b);
 /* He is `on`, and this is one of his passwords, or he needs none. */
 bool redis_user_may_enter(const struct redis_user *u, struct slice password);
@@ -53,8 +62,10 @@ bool redis_command_exists(const char *name);
  * resp_commands.h, here and below. */
 enum { REDIS_CATEGORIES = 22 };
 uint32_t redis_categories(uint16_t id, const char *names_out[REDIS_CATEGORIES]);
+/* True if the command reads or writes the selected database, even without naming a key. */
+bool redis_command_uses_database(uint16_t id);
 
-/* Every command, key and channel. */
+/* Every command, key, channel and database. */
 bool redis_user_may_all(const struct redis_user *u);
 bool redis_user_may_run(const struct redis_user *u, uint16_t id);
 bool redis_user_may_use_all_keys(const struct redis_user *u);

@@ -150,6 +150,12 @@ static inline bool pool_is_cluster(const struct pool_spec *p)
 	return p->distribution == RING_REDIS_CLUSTER;
 }
 
+/* `redis_users` or `sasl_users`, by the pool's protocol. */
+static inline const struct redis_users *pool_users(const struct pool_spec *p)
+{
+	return p->protocol == PROTOCOL_REDIS ? &p->users : &p->sasl_users;
+}
+
 /* The pool has one server, and its clients see that Redis with all its databases. */
 static inline bool pool_is_single(const struct pool_spec *p)
 {

@@ -210,9 +210,30 @@ static void pool_check_tls(const struct pool_spec *p, const struct node *at, str
 		report_error(r, at, AT_KEY, "'certificate' and 'key' need each other");
 }
 
+/* Database 0 has all keys of the pool, and so those of each database that is a prefix. */
+static void pool_check_confinement(const struct pool_spec *p, const struct redis_user *u,
+				   const struct node *at, struct report *r)
+{
+	const struct database_set *allowed = redis_user_databases(u);
+	const struct database_spec *forbidden = NULL;
+	if (!database_set_has(allowed, 0)) return;
+	for (uint32_t i = 0; i < p->database_count; i++) {
+		const struct database_spec *d = &p->databases[i];
+		if (d->prefix && !database_set_has(allowed, d->number)) forbidden = d;
+	}
+	if (forbidden == NULL) return;
+	report_error(r, at, AT_KEY,
+		     "pool '%.60s': user '%.60s' may use database 0, which also holds the keys of "
+		     "database %u, under the prefix '%s'. Allow both in 'db=', or give the user a "
+		     "database with a prefix of its own",
+		     p->name, redis_user_name(u), forbidden->number, forbidden->prefix);
+}
+
 static void pool_check_users(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	if (p->protocol == PROTOCOL_REDIS) {
+		for (uint32_t i = 0; i < p->users.count; i++)
+			pool_check_confinement(p, p->users.list[i], at, r);
 		if (p->sasl_users.count > 0)
 			report_error(r, at, AT_KEY,
 				     "pool '%.60s' is a Redis pool: its users belong in "

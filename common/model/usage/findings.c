@@ -255,6 +255,27 @@ static void find_client(struct writer *w)
 	end_line(w, "client", client);
 }
 
+/* Report each user that waits for its limit, and the busiest user if it sends more than all others
+ * together. */
+static void find_users(struct writer *w)
+{
+	const json_t *user = NULL;
+	double all_per_s = 0;
+	for (size_t i = 0; (user = next_entry(w, "users", &i)) != NULL;)
+		all_per_s += figure_of(user, "per_s");
+	for (size_t i = 0; (user = next_entry(w, "users", &i)) != NULL;) {
+		const double per_s = figure_of(user, "per_s");
+		const bool is_busy = per_s >= BUSY_PER_S && per_s < all_per_s &&
+				     100 * per_s > BUSY_PERCENT * all_per_s;
+		const bool waits = per_s > 0 && figure_of(user, "delays_per_s") > 0;
+		if (!is_busy && !waits) continue;
+		scratch_printf(&w->text, "%s sends %.0f %% of the users' requests, %s/s%s",
+			       figure_text_of(user, "user"), 100 * per_s / all_per_s,
+			       figure_rate(per_s).text, waits ? ", and is slowed by its rate" : "");
+		end_line(w, "user", user);
+	}
+}
+
 /* --- all of it ----------------------------------------------------------------------------- */
 
 static void tell_latency(struct writer *w)
@@ -283,6 +304,7 @@ static void find_in_pool(const json_t *usage, const char *pool, json_t *out)
 	find_keys(&w);
 	find_values(&w);
 	find_client(&w);
+	find_users(&w);
 	if (json_array_size(w.findings) > before) json_array_extend(out, w.findings);
 	json_decref(w.findings);
 	scratch_fini(&w.text);

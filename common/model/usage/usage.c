@@ -8,7 +8,7 @@
 #include "common/model/usage/figure.h"
 #include "common/model/usage/slow_server.h"
 
-enum { LIST_MAX = 200, MEMBERS_MAX = 4 };
+enum { LIST_MAX = 200, MEMBERS_MAX = 6 };
 
 /* How each list of a report is merged. The arrays of member names end with NULL. */
 static const struct list_kind {
@@ -28,6 +28,13 @@ static const struct list_kind {
 } kinds[] = {
 	{ "hot", { "pool", "key" }, { "per_s", "samples" }, "per_s", "keys_per_s", 10 },
 	{ "clients", { NULL }, { NULL }, "per_s", "requests_per_s", 10 },
+	{ "users",
+	  { "pool", "user" },
+	  { "per_s", "errors_per_s", "request_bytes_per_s", "response_bytes_per_s",
+	    "delays_per_s" },
+	  "per_s",
+	  NULL,
+	  30 },
 	{ "large", { "pool", "key", "command" }, { NULL }, "bytes", NULL, 16 },
 	{ "commands",
 	  { "pool", "command" },
@@ -68,11 +75,21 @@ static void raise_figure(json_t *to, const json_t *from, const char *key)
 
 static json_t *checked_copy(const json_t *entry)
 {
-	static const char *const texts[] = { "pool",	    "command", "key",	      "server",
-					     "client",	    "script",  "client_text", "error",
-					     "local_cache", "protocol" };
-	static const char *const figures[] = { "at_ms",	    "keys",  "bytes",	"took_us",
-					       "server_us", "per_s", "samples", "time_us_per_s" };
+	static const char *const texts[] = { "pool",	    "command",	"key",	       "server",
+					     "client",	    "script",	"client_text", "error",
+					     "local_cache", "protocol", "user" };
+	static const char *const figures[] = { "at_ms",
+					       "keys",
+					       "bytes",
+					       "took_us",
+					       "server_us",
+					       "per_s",
+					       "samples",
+					       "time_us_per_s",
+					       "errors_per_s",
+					       "request_bytes_per_s",
+					       "response_bytes_per_s",
+					       "delays_per_s" };
 	static const char *const flags[] = { "is_reply", "is_hidden", "is_in_tree" };
 	json_t *out = json_object();
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)

@@ -1,9 +1,9 @@
 /* usage.h - merge usage reports, which say what has kept the pools busy in the last minute.
  *
  * A report covers one proxy, one host, or a fleet. Its members are "proxies", "pools",
- * "slow_servers", and the lists "hot", "clients", "large", "commands", "slowest" and "slow"; see
- * deploy/doc/reference/control-socket.md. A "sum" is a merged report. Each entry in its lists names
- * the "hosts" that it came from.
+ * "slow_servers", and the lists "hot", "clients", "users", "large", "commands", "slowest" and
+ * "slow"; see deploy/doc/reference/control-socket.md. A "sum" is a merged report. Each entry in its
+ * lists names the "hosts" that it came from.
  *
  * Threads:   any; the functions are pure.
  * Ownership: usage_new() returns a new reference. All arguments are borrowed.

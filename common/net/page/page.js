@@ -418,6 +418,10 @@ function fillUsage({ usage = {}, findings = [] }) {
 		(e) => [showRequest(e), [e.server, e.client], showBytes(e.bytes)]);
 	fillUsageTable(find("#clients"), usage.clients,
 		(e) => [e.client ?? "", [], showRate(e.per_s), show(e.percent, 1)]);
+	fillUsageTable(find("#users"), usage.users, (e) => [e.user ?? "",
+		[`${showBytes(e.request_bytes_per_s)}/s in`, `${showBytes(e.response_bytes_per_s)}/s out`,
+			e.delays_per_s > 0 && "slowed by its rate"],
+		showRate(e.per_s), showRate(e.errors_per_s)]);
 	fillUsageTable(find("#slow"), usage.slow, (e) => [showRequest(e),
 		[e.server, e.client_text, showTime(e.at_ms), e.error], showMs(e.took_us), showMs(e.server_us)]);
 }

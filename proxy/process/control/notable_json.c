@@ -28,7 +28,7 @@ json_t *notable_name_json(const char *name)
 
 json_t *notable_client_json(const struct notable_client *c, enum client_kind kind)
 {
-	char address[NET_NAME_MAX], name[sizeof(c->name)];
+	char address[NET_NAME_MAX], name[sizeof(c->name) + sizeof(", user ") + sizeof(c->user)];
 	net_addr_name(&c->address, address);
 	char *port = net_addr_port(&c->address) > 0 ? strrchr(address, ':') : NULL;
 	if (c->address.ss.ss_family == AF_UNIX) strlcpy(address, "unix", sizeof(address));
@@ -36,7 +36,8 @@ json_t *notable_client_json(const struct notable_client *c, enum client_kind kin
 	if (kind == CLIENT_ONE_CONNECTION && c->pid > 0)
 		snprintf(address, sizeof(address), "pid %d", c->pid);
 	if (kind == CLIENT_REST) return json_sprintf("%s (many connections)", address);
-	memcpy(name, c->name, sizeof(name));
+	if (c->user[0] == '\0') strlcpy(name, c->name, sizeof(name));
+	else snprintf(name, sizeof(name), "%s%suser %s", c->name, *c->name ? ", " : "", c->user);
 	text_make_printable(name);
 	return *name != '\0' ? json_sprintf("%s (%s)", address, name) : json_string(address);
 }
@@ -56,20 +57,19 @@ static int pool_slow_cmp(const void *a, const void *b)
 
 json_t *slow_request_json(const char *pool, const struct slow_request *r)
 {
-	struct notable_client who = { .address = r->client, .pid = r->client_pid };
 	char client[NET_NAME_MAX], script[sizeof(r->script)];
-	net_addr_name(&r->client, client);
-	memcpy(who.name, r->client_name, sizeof(who.name));
+	net_addr_name(&r->client.address, client);
 	memcpy(script, r->script, sizeof(script));
 	text_make_printable(script);
-	return json_pack("{s:I, s:s, s:s, s:o, s:i, s:o, s:I, s:I, s:s, s:s?, s:o, s:s*}", "at_ms",
-			 (json_int_t)r->at_ms, "pool", pool, "command", r->info->name, "key",
-			 notable_key_json(&r->key), "keys", (int)r->key_count, "server",
+	return json_pack("{s:I, s:s, s:s, s:o, s:i, s:o, s:I, s:I, s:s, s:s?, s:o, s:s*, s:o*}",
+			 "at_ms", (json_int_t)r->at_ms, "pool", pool, "command", r->info->name,
+			 "key", notable_key_json(&r->key), "keys", (int)r->key_count, "server",
 			 notable_name_json(r->server), "took_us", (json_int_t)r->took_us,
 			 "server_us", (json_int_t)r->server_us, "client", client, "error",
 			 r->err ? err_text(r->err) : NULL, "client_text",
-			 notable_client_json(&who, CLIENT_ONE_CONNECTION), "script",
-			 *script ? script : NULL);
+			 notable_client_json(&r->client, CLIENT_ONE_CONNECTION), "script",
+			 *script ? script : NULL, "user",
+			 *r->client.user ? notable_name_json(r->client.user) : NULL);
 }
 
 json_t *slow_json(const struct snapshot *s)

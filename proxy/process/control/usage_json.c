@@ -8,6 +8,7 @@
 #include "proxy/stats/command_times.h"
 #include "proxy/stats/recent.h"
 #include "proxy/stats/slowness.h"
+#include "proxy/stats/user_stats.h"
 
 static void append(json_t *report, const char *list, json_t *entry)
 {
@@ -65,6 +66,21 @@ static uint64_t add_commands(const struct stats_pool *pool, uint64_t now_us, jso
 	return minute.slow_requests;
 }
 
+static void add_users(const struct stats_pool *pool, uint64_t now_us, json_t *report)
+{
+	for (const struct stats_user *u = pool->users; u != NULL; u = u->hh.next) {
+		double per_s[USER_METRIC_MAX];
+		for (int m = 0; m < USER_METRIC_MAX; m++) per_s[m] = stats_user_per_s(u, m, now_us);
+		if (per_s[USER_requests] == 0 && per_s[USER_response_bytes] == 0) continue;
+		append(report, "users",
+		       json_pack("{s:s, s:o, s:f, s:f, s:f, s:f, s:f}", "pool", pool->name, "user",
+				 notable_name_json(u->name), "per_s", per_s[USER_requests],
+				 "errors_per_s", per_s[USER_errors], "request_bytes_per_s",
+				 per_s[USER_request_bytes], "response_bytes_per_s",
+				 per_s[USER_response_bytes], "delays_per_s", per_s[USER_delays]));
+	}
+}
+
 static void add_pool(const struct server_pool *pool, uint64_t now_us, json_t *report)
 {
 	const struct stats_pool *stats = pool->stats;
@@ -72,6 +88,7 @@ static void add_pool(const struct server_pool *pool, uint64_t now_us, json_t *re
 	const struct recent_figures latency = recent_figures(stats->recent);
 	const double requests_per_s = add_clients(stats, now_us, report);
 	const uint64_t slow_requests = add_commands(stats, now_us, report);
+	add_users(stats, now_us, report);
 	add_large(stats, now_us, report);
 	add_slowest(stats, now_us, report);
 	json_object_set_new(json_object_get(report, "pools"), stats->name,

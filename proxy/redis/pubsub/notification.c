@@ -48,12 +48,12 @@ static void put_without(struct slice text, struct slice key, size_t skipped, str
 }
 
 static void add_form(struct notification_forms *forms, const struct notification *n,
-		     uint32_t database, size_t prefix_bytes)
+		     uint32_t database, uint32_t selected, size_t prefix_bytes)
 {
 	forms->at = xreallocarray(forms->at, forms->count + 1, sizeof(*forms->at));
 	struct notification_form *form = &forms->at[forms->count++];
 	const size_t begin = (size_t)(n->digits.p - n->channel.p), end = begin + n->digits.n;
-	*form = (struct notification_form){ .database = database };
+	*form = (struct notification_form){ .database = database, .selected = selected };
 	scratch_put(&form->channel, n->channel.p, begin);
 	scratch_put_u64(&form->channel, database);
 	put_without((struct slice){ n->channel.p + end, n->channel.n - end }, n->key, prefix_bytes,
@@ -76,10 +76,10 @@ struct notification_forms notification_forms_new(const struct notification *n,
 		const struct database_spec *d = &home->databases[i];
 		is_taken |= d->number == n->database;
 		if (may_cut && d->prefix && slice_begins(n->key, slice_of(d->prefix)))
-			add_form(&forms, n, d->number, strlen(d->prefix));
+			add_form(&forms, n, d->number, d->number, strlen(d->prefix));
 	}
-	add_form(&forms, n, number, 0);
-	if (!is_taken) add_form(&forms, n, (uint32_t)n->database, 0);
+	add_form(&forms, n, number, number, 0);
+	if (!is_taken) add_form(&forms, n, (uint32_t)n->database, number, 0);
 	return forms;
 }
 

@@ -40,7 +40,8 @@ static inline bool notifications_differ(const struct pool_spec *pool)
 }
 
 struct notification_form {
-	uint32_t database;
+	uint32_t database; /* as the channel names it */
+	uint32_t selected; /* the number by which SELECT leads to the key */
 	struct scratch channel, text;
 };
 

@@ -82,6 +82,7 @@ struct subscriber {
 	uint32_t counts[KINDS];
 	uint32_t notified;	      /* subscriptions that may get keyspace notifications */
 	uint32_t database;	      /* the client's, when it last subscribed */
+	struct database_set allowed;  /* of its user, at the same time */
 	struct subscriber_move *move; /* during an upgrade; else NULL */
 	bool has_missed;	      /* hub_close_missed() closes it */
 	/* While there are changes, it is in hub.waiting and has HOLD_SUBSCRIBING. */
@@ -392,6 +393,7 @@ static void subscriber_free(struct subscriber *s)
 		subscription_end_if_unused(x);
 	}
 	scratch_fini(&s->early);
+	database_set_fini(&s->allowed);
 	LIST_REMOVE(s, entry);
 	free(s);
 }
@@ -654,6 +656,14 @@ static void subscriber_answer(struct subscriber *s, bool failed)
 		client_end_subscriptions(c);
 }
 
+static void subscriber_follow_session(struct subscriber *s)
+{
+	const struct session *session = &s->client->session;
+	s->database = session->database;
+	database_set_fini(&s->allowed);
+	if (session->user) s->allowed = database_set_copy(redis_user_databases(session->user));
+}
+
 static void subscriber_add_change(struct subscriber *s, const struct change *asked)
 {
 	struct change *change = xcalloc(1, sizeof(*change));
@@ -666,7 +676,7 @@ static void subscriber_add_change(struct subscriber *s, const struct change *ask
 		    subscription_ask(s, change->kind, resp_text(resp_next_value(&rest)));
 		change->serial = MAX(change->serial, x->of.channel->serial);
 	}
-	if (change_subscribes(change)) s->database = s->client->session.database;
+	if (change_subscribes(change)) subscriber_follow_session(s);
 	else change->serial = hub_ping(s->hub);
 	TAILQ_INSERT_TAIL(&s->changes, change, entry);
 	if (s->change_count++ == 0) TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
@@ -792,6 +802,7 @@ static const struct notification_form *form_for(const struct notification_forms 
 	const struct notification_form *found = NULL;
 	for (const struct notification_form *f = forms->at; f < forms->at + forms->count; f++) {
 		const struct slice name = scratch_slice(&f->channel);
+		if (!database_set_has(&x->of.subscriber->allowed, f->selected)) continue;
 		if (ch->kind == kinds ? !slice_eq(ch->name, name)
 				      : !glob_matches(ch->name, name, GLOB_EXACT))
 			continue;
@@ -809,7 +820,7 @@ static void channel_notify(const struct channel *ch, const struct feed *f,
 	const bool is_pattern = ch->kind != kinds;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
 		const struct notification_form *form = form_for(forms, x);
-		if (!form) break;
+		if (!form) continue;
 		scratch_clear(&message);
 		resp_put_head(&message, '*', 3 + is_pattern);
 		resp_put_bulk(&message, ch->kind->message);
@@ -859,12 +870,13 @@ static bool feed_takes_notification(const struct feed *f, const struct channel *
 	return true;
 }
 
-static bool is_notification(const struct channel_kind *kind, struct slice message)
+static bool is_notification(const struct channel_kind *kind, struct slice message,
+			    struct notification *out)
 {
 	const uint64_t at = kind == &kinds[1] ? 2 : 1;
-	struct notification n;
-	return kind != &kinds[2] && notification_read(resp_text(resp_element(message, at)),
-						      resp_text(resp_element(message, at + 1)), &n);
+	return kind != &kinds[2] &&
+	       notification_read(resp_text(resp_element(message, at)),
+				 resp_text(resp_element(message, at + 1)), out);
 }
 
 static void feed_on_message(struct feed *f, const struct channel_kind *kind, struct slice name,
@@ -883,8 +895,14 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 		if (is_hidden || feed_takes_notification(f, ch, channel, resp_text(rest))) return;
 	}
 	if (is_hidden || f->database != 0) return;
-	if (ch->home != 0 && ch->home != f->server_id && !is_notification(kind, message)) return;
+	struct notification n;
+	if (ch->home != 0 && ch->home != f->server_id && !is_notification(kind, message, &n))
+		return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
+		const struct database_set *allowed = &x->of.subscriber->allowed;
+		if (allowed->is_confined && is_notification(kind, message, &n) &&
+		    !database_set_has(allowed, f->hub->is_single ? n.database : 0))
+			continue;
 		subscription_take(x, f, message, in);
 	}
 }

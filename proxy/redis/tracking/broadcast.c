@@ -114,9 +114,13 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 	 * passed on. After the write, the application may have read the old value from the lagging
 	 * replica on another connection, and cached it. */
 	const struct server_copy *instance = b->link.dest->server->copy;
-	if ((instance && instance->is_replica) ||
-	    !own_writes_check(t, &b->link, key, to->database.n))
-		invalidate_key(t, name, INVALIDATION_REPORTED);
+	if (!(instance && instance->is_replica) &&
+	    own_writes_check(t, &b->link, key, to->database.n))
+		return;
+	/* A report does not name its database, so the key may be one that the user must not see. */
+	if (user && redis_user_databases(user)->is_confined)
+		invalidate_all(t, INVALIDATION_REPORTED);
+	else invalidate_key(t, name, INVALIDATION_REPORTED);
 }
 
 /* Passes a report on to a client that listens because of a script. If key.p is NULL, any key may

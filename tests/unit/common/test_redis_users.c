@@ -127,6 +127,27 @@ START_TEST(memcached_users_may_enter_or_not)
 }
 END_TEST
 
+START_TEST(the_last_rule_on_databases_counts)
+{
+	const struct database_set *allowed = redis_user_databases(user("db=1 DB=2,30"));
+	ck_assert(!database_set_has(allowed, 0) && !database_set_has(allowed, 1));
+	ck_assert(database_set_has(allowed, 2) && database_set_has(allowed, 30));
+	ck_assert(!database_set_has(redis_user_databases(user("db=0 resetdbs")), 0));
+	ck_assert(database_set_has(redis_user_databases(user("db=1 alldbs")), 7));
+}
+END_TEST
+
+START_TEST(databases_restrict_and_a_rate_does_not)
+{
+	ck_assert(!runs(user("~* &* +@all db=1"), "eval"));
+	ck_assert(runs(user("~* &* +@all +@scripting db=1"), "eval"));
+	ck_assert(!redis_user_may_all(user("~* &* +@all +@scripting db=1")));
+	const struct redis_user *u = user("~* &* +@all rate=250");
+	ck_assert(runs(u, "eval") && redis_user_may_all(u));
+	ck_assert_uint_eq(redis_user_rate(u), 250);
+}
+END_TEST
+
 static const struct {
 	const char *rules, *why;
 } wrong[] = {
@@ -138,6 +159,13 @@ static const struct {
 	{ "+", "names no command" },
 	{ "%R~a", "a key may be read and written, or neither" },
 	{ "(~a +get)", "a user has one set of rules" },
+	{ "db=", "the rule 'db=' of 'u' must list numbers of databases" },
+	{ "db=1, 2", "the rule 'db=1,' of 'u' must list numbers of databases without blanks" },
+	{ "db=-1", "must list numbers of databases" },
+	{ "db=one", "must list numbers of databases" },
+	{ "rate=0", "the rule 'rate=0' of 'u' must give requests a second" },
+	{ "rate=5k", "must give requests a second" },
+	{ "rate=10000001", "must give requests a second" },
 	{ "on yes", "word 2 in the rules of 'u' is no rule" },
 };
 
@@ -160,6 +188,8 @@ int main(void)
 	tcase_add_test(t, passwords);
 	tcase_add_test(t, keys_and_channels);
 	tcase_add_test(t, memcached_users_may_enter_or_not);
+	tcase_add_test(t, the_last_rule_on_databases_counts);
+	tcase_add_test(t, databases_restrict_and_a_rate_does_not);
 	tcase_add_loop_test(t, wrong_rules, 0, sizeof(wrong) / sizeof(wrong[0]));
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);

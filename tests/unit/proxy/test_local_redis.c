@@ -215,15 +215,15 @@ START_TEST(slow_requests)
 		.key_count = 1,
 		.key = noted_key(SLICE("b")),
 	};
-	ck_assert(net_addr_numeric("127.0.0.1", 5000, &r.client));
+	ck_assert(net_addr_numeric("127.0.0.1", 5000, &r.client.address));
 	notable_add_slow(env.notable, &r);
 	r = (struct slow_request){ .at_ms = 1700000002000,
 				   .took_us = 70000,
 				   .info = &resp_command_at(RESP_MGET)->op,
 				   .key_count = 3,
 				   .key = noted_key(SLICE("a")),
-				   .client_name = "job" };
-	ck_assert(net_addr_numeric("127.0.0.1", 5001, &r.client));
+				   .client.name = "job" };
+	ck_assert(net_addr_numeric("127.0.0.1", 5001, &r.client.address));
 	notable_add_slow(env.notable, &r);
 	told("SLOWLOG LEN", ":2\r\n");
 	snprintf(want, sizeof(want), "*2\r\n%s%s", mget, encoding);
