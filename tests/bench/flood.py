@@ -49,7 +49,7 @@ def main() -> None:
     p.add_argument("--build", type=lambda text: Path(text).resolve(), default="build/release")
     p.add_argument("--rate", type=int, default=10000, help="the limit, in requests a second")
     p.add_argument("--seconds", type=float, default=3, help="of each run")
-    p.add_argument("--reps", type=int, default=5, help="runs for each figure, which is their median")
+    p.add_argument("--reps", type=int, default=5, help="runs; a figure is their median")
     args = p.parse_args()
     floods = {"none": (None, 0), "no limit, pipeline 1": ("free", 1),
               "no limit, pipeline 16": ("free", 16), "limit, pipeline 1": ("limited", 1),
@@ -59,7 +59,8 @@ def main() -> None:
             contextlib.closing(Procs(folder)) as procs:
         rig = Rig(procs, args, Mode.NEAR)
         site = sites.pool("redis", 1, distribution="single", redis_users=sites.users(**users))(rig)
-        runs = [{name: run(rig, site, *how) for name, how in floods.items()} for _ in range(args.reps)]
+        runs = [{name: run(rig, site, *how) for name, how in floods.items()}
+                for _ in range(args.reps)]
     print("| flood | its requests a second | neighbour's p99, µs |\n|---|---|---|")
     for name in floods:
         per_s, p99_us = (statistics.median(r[name][i] for r in runs) for i in (0, 1))

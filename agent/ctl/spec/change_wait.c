@@ -260,7 +260,7 @@ static enum ctl_exit poll_pool(struct waiting *w, bool *over_out)
 	enum ctl_exit e = report_read(w->ctl, w->pool, CLIENT_WATCH, &report);
 	const struct pool_status *pool = report.pools.items;
 	if (e != CTL_OK || text_is_set(report.coordinator)) w->led_us = clock_now_us();
-	if (pool == NULL || pool->state != SPEC_BROKEN) w->whole_us = clock_now_us();
+	if (e != CTL_OK || pool->state != SPEC_BROKEN) w->whole_us = clock_now_us();
 	*over_out = e == CTL_OK;
 	if (e == CTL_OK && has_failed(w, pool)) {
 		e = CTL_FAILED;

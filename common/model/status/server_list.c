@@ -141,12 +141,14 @@ static void add_news(struct arena *a, const struct server_list *list, struct ser
 		set_failing(s, s->gutter->since_ms, "has its keys at the gutter");
 }
 
-/* `now` and `next` are the server in the two rings. One of them may be NULL. */
+/* `spec` is the server in the ring in force, or else in the next one. */
 static void add_server(struct arena *a, struct server_list *list, const struct server_sources *from,
-		       const struct pool_shares *shares, const struct server_spec *now,
-		       const struct server_spec *next)
+		       const struct pool_shares *shares, const struct server_spec *spec,
+		       bool is_joining)
 {
-	const struct server_spec *spec = now != NULL ? now : next;
+	const struct server_spec *now = is_joining ? NULL : spec;
+	const struct server_spec *next =
+	    from->next != NULL ? pool_spec_server(from->next, spec->ring_name) : NULL;
 	const struct pool_status *status = list->status;
 	const struct ejected_server *e = array_find(status->ejected, spec->ring_name);
 	const struct shard_status *shard = array_find(status->shards, spec->ring_name);
@@ -206,11 +208,10 @@ struct server_list server_list_of(struct arena *a, const struct pool_status *sta
 	if (status->cluster != NULL || now == NULL) return list;
 	const struct pool_shares shares = shares_of(a, status, from);
 	for (const struct server_spec *s = now->servers; s < now->servers + now->server_count; s++)
-		add_server(a, &list, from, &shares, s,
-			   next != NULL ? pool_spec_server(next, s->ring_name) : NULL);
+		add_server(a, &list, from, &shares, s, false);
 	for (uint32_t i = 0; next != NULL && i < next->server_count; i++)
 		if (pool_spec_server(now, next->servers[i].ring_name) == NULL)
-			add_server(a, &list, from, &shares, NULL, &next->servers[i]);
+			add_server(a, &list, from, &shares, &next->servers[i], true);
 	return list;
 }
 

@@ -95,7 +95,8 @@ CONDITIONS = {
     "no-primary": Condition(kill_all, "DOWN", "s0 has no primary", has_replicas=True),
     "ejected": Condition(lambda s: s.ctl("server", "eject", "p", "s1", expect=0), "DEGRADED",
                          "s1 is out", "server restore p s1", needs_tree=True),
-    "rejected": Condition(reject, "REJECTED", "has no 'servers'", "pool rollback p", needs_tree=True),
+    "rejected": Condition(reject, "REJECTED", "has no 'servers'", "pool rollback p",
+                          needs_tree=True),
     "no-spec": Condition(lambda s: s.plane.delete_tree("pools/p/spec"), "NO SPEC",
                          "its spec was deleted", "twinringctl", needs_tree=True),
 }

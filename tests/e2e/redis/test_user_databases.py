@@ -49,10 +49,11 @@ def heard_until_end(subscriber, publisher):
 
 
 COMMANDS = """
-    PING|GET k|SET k 1|DBSIZE|KEYS *|SCAN 0|RANDOMKEY|FLUSHDB|WATCH k|BLPOP q 0.01|PUBLISH c m|ECHO x
-    SELECT 0|SELECT 4|SELECT 5|SET k 5|GET k|MOVE k 4|MOVE k 0|COPY k l DB 4|COPY k l REPLACE DB 0|COPY k l
-    COPY k l db 6|MOVE k 6|FLUSHALL|FLUSHDB|SELECT 7|DBSIZE|MULTI|SELECT 4|SET k 4|EXEC|MULTI|SET k 5
-    MOVE k 3|EXEC|MULTI|SELECT 6|GET k|EXEC|GET l|RESET|AUTH ads pw|GET k
+    PING|GET k|SET k 1|DBSIZE|KEYS *|SCAN 0|RANDOMKEY|FLUSHDB|WATCH k|BLPOP q 0.01|PUBLISH c m
+    ECHO x|SELECT 0|SELECT 4|SELECT 5|SET k 5|GET k|MOVE k 4|MOVE k 0|COPY k l DB 4
+    COPY k l REPLACE DB 0|COPY k l|COPY k l db 6|MOVE k 6|FLUSHALL|FLUSHDB|SELECT 7|DBSIZE|MULTI
+    SELECT 4|SET k 4|EXEC|MULTI|SET k 5|MOVE k 3|EXEC|MULTI|SELECT 6|GET k|EXEC|GET l|RESET
+    AUTH ads pw|GET k
 """.replace("\n", "|").split("|")
 
 
@@ -79,7 +80,8 @@ def test_no_command_reaches_another_database(world):
         boss = login(world, proxy, "boss", database)
         assert [boss.resp("DBSIZE"), boss.resp("GET", "k")] == [b":1\r\n", bulk(b"theirs")]
     assert ads.resp("MONITOR") == ads.resp("SLOWLOG", "GET") == REFUSED
-    assert ads.resp("SELECT", 6) == OK and ads.resp("GET", "k") == ads.resp("GET", "l") == bulk(b"5")
+    assert ads.resp("SELECT", 6) == OK
+    assert ads.resp("GET", "k") == ads.resp("GET", "l") == bulk(b"5")
 
 
 def test_a_select_that_the_server_refuses_leads_nowhere_else(world):
@@ -102,8 +104,9 @@ def test_scripts_must_be_allowed(world):
 def test_notifications_are_those_of_its_databases(world, pattern):
     proxy = world.proxy(single(world.redis(1, options=EVENTS)))
     ads, boss = login(world, proxy, "ads"), login(world, proxy, "boss")
-    for words in (("PSUBSCRIBE", pattern), ("SUBSCRIBE", "__keyevent@4__:set"), ("SUBSCRIBE", "end")):
-        ads.resp(*words)
+    ads.resp("PSUBSCRIBE", pattern)
+    for channel in ("__keyevent@4__:set", "end"):
+        ads.resp("SUBSCRIBE", channel)
     for database in (0, 4, 5):
         assert boss.resp("SELECT", database) == boss.resp("SET", "k", "x") == OK
     heard = heard_until_end(ads, boss)
@@ -132,7 +135,7 @@ def test_databases_that_are_prefixes_or_pools(world):
     heard = {decode(listener.resp_raw())[-2] for _ in range(2)}
     assert heard == {b"__keyspace@5__:k", b"__keyspace@6__:k"}
     assert heard_until_end(listener, boss) == []
-    assert [ads.resp("GET", "five:k"), ads.resp("SELECT", 4), ads.resp("SELECT", 7)] == [REFUSED] * 3
+    assert ads.resp_all([("GET", "five:k"), ("SELECT", 4), ("SELECT", 7)]) == [REFUSED] * 3
     for database in (5, 6):
         assert ads.resp("SELECT", database) == OK and ads.resp("GET", "k") == bulk(b"%d" % database)
         assert ads.resp("KEYS", "*") == b"*1\r\n" + bulk(b"k")
@@ -143,7 +146,8 @@ def test_a_database_that_holds_a_forbidden_one_is_refused(tmp_path):
     path.write_text(f"""
         listeners: [{{listen: "127.0.0.1:1", pool: p}}]
         pools:
-          p: {{protocol: redis, servers: ["127.0.0.1:2:1"], redis_users: {{ads: "{rules("db=0,1")}"}},
+          p: {{protocol: redis, servers: ["127.0.0.1:2:1"],
+               redis_users: {{ads: "{rules("db=0,1")}"}},
                databases: {{1: {{prefix: "team:"}}, 2: {{prefix: "other:"}}}}}}""")
     done = subprocess.run([env.ROOT / "build" / env.BUILD / "twinring-proxy", "-t", "-c", path],
                           capture_output=True, text=True, check=False)

@@ -42,12 +42,13 @@ def counted(proxy, user):
 
 def test_requests_errors_and_bytes_are_counted_for_each_user(world):
     servers = world.redis(1)
-    pools = {"p": pool("redis", servers, redis_users=users(ads="-keys", shop=""), databases={1: "q"}),
+    pools = {"p": pool("redis", servers, redis_users=users(ads="-keys", shop=""),
+                       databases={1: "q"}),
              "q": pool("redis", servers)}
     proxy = world.proxy(pools)
     with proxy.raw("p") as ads:
-        asked = [("AUTH", "ads", "pw"), ("SET", "k", "x"), ("INCR", "k"), ("KEYS", "*"), ("SELECT", 1),
-                 ("GET", "k")]
+        asked = [("AUTH", "ads", "pw"), ("SET", "k", "x"), ("INCR", "k"), ("KEYS", "*"),
+                 ("SELECT", 1), ("GET", "k")]
         replies = [ads.resp(*words) for words in asked]
     wanted = {"requests": 5, "errors": 2, "request_bytes": sum(len(command(*w)) for w in asked[1:]),
               "response_bytes": len(b"".join(replies)), "delays": 0}
@@ -104,7 +105,8 @@ def test_a_client_that_waits_for_its_turn_is_not_idle(world):
 
 
 def test_requests_of_a_client_that_has_left_still_run(world):
-    proxy = world.proxy({"p": pool("redis", world.redis(1), redis_users=users(ads="rate=200", shop=""))})
+    rules = users(ads="rate=200", shop="")
+    proxy = world.proxy({"p": pool("redis", world.redis(1), redis_users=rules)})
     ads, shop = login(world, proxy, "ads"), login(world, proxy, "shop")
     ads.send(command("INCR", "n") * 100)
     ads.half_close()
@@ -134,7 +136,8 @@ def test_a_memcached_user_is_slowed_and_gets_no_miss(world, dialect):
 
 def test_top_slow_and_the_page_name_the_users_of_a_fleet(world, plane, page):
     options = {"redis_users": users(ads="rate=2000", **{"<b>shop": ""})}
-    hosts = Hosts(world, plane, {"p": ("redis", world.redis(1), options)}, proxy_options={"slow_ms": 50})
+    hosts = Hosts(world, plane, {"p": ("redis", world.redis(1), options)},
+                  proxy_options={"slow_ms": 50})
     shop = login(world, hosts.proxies[0], "<b>shop")
     floods = [login(world, proxy, "ads") for proxy in hosts.proxies]
     assert shop.resp("INCR").startswith(b"-ERR ")
@@ -146,8 +149,8 @@ def test_top_slow_and_the_page_name_the_users_of_a_fleet(world, plane, page):
         for c in floods:
             c.resp_all([("GET", "k")] * 2000)
         said = hosts.ctl("slow").stdout
-        assert "ads sends 100 % of the users' requests" in said and "slowed by its rate" in said, said
-        assert "(user <b>shop)" in said, said
+        assert "ads sends 100 % of the users' requests" in said, said
+        assert "slowed by its rate" in said and "(user <b>shop)" in said, said
         return True
     wait_for(named, 40, "the users in `slow`")
     top = json.loads(hosts.ctl("top", "--fleet", "--once", "--json", expect=0).stdout)
@@ -158,8 +161,8 @@ def test_top_slow_and_the_page_name_the_users_of_a_fleet(world, plane, page):
     table = hosts.ctl("top", "--fleet", "--once", expect=0).stdout.split("DELAYS/S  USER\n")[1]
     assert [line.split()[-1] for line in table.splitlines()[:2]] == ["ads", "<b>shop"]
     show(page, hosts.agents[0])
-    wait_for(lambda: [row[0].split("\n")[0] for row in page.rows("#users")] == ["ads", "<b>shop"], 30,
-             "the users on the page")
+    wait_for(lambda: [row[0].split("\n")[0] for row in page.rows("#users")] == ["ads", "<b>shop"],
+             30, "the users on the page")
 
 
 class Limited(threading.Thread):
@@ -204,7 +207,8 @@ def test_rules_hold_through_ring_changes_promotions_and_restarts(world, plane):
     pusher.wait_pushes()
     fleet.copies["s1"] = joining
     fleet.write_spec()
-    wait_for(lambda: len(fleet.proxy.ring()) == 2 and not plane.state().get("transition"), 60, "growth")
+    wait_for(lambda: len(fleet.proxy.ring()) == 2 and not plane.state().get("transition"), 60,
+             "growth")
     for name in fleet.copies:
         fleet.wait_whole(name)
         old = fleet.primary(name)
