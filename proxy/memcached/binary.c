@@ -105,7 +105,7 @@ static void binary_start(struct client_conn *c, const struct route *entry, struc
 {
 	struct core *core = &c->worker->core;
 	client_count_request(c, entry->pool, b->cmd.info);
-	if (c->session.user) client_use_turn(c, &b->cmd);
+	client_use_turn(c, &b->cmd);
 	if (b->cmd.info->route == OP_LOCAL) {
 		binary_answer_local(c, entry, b);
 		return;
@@ -158,7 +158,7 @@ size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 		client_await_meta(c);
 		return 0;
 	}
-	if (c->session.user && r == PARSE_OK && client_awaits_turn(c)) return 0;
+	if (r == PARSE_OK && client_awaits_turn(c)) return 0;
 	if (r == PARSE_OK &&
 	    (client_flush_must_wait(c, &b.cmd) || server_sums_must_wait(c, entry, &b.cmd))) {
 		client_pause(c);

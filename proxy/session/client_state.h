@@ -10,7 +10,6 @@
 #include "common/base/list.h"
 #include "proxy/session/session.h"
 #include "proxy/session/worker_state.h"
-#include "proxy/stats/user_stats.h"
 
 enum client_flag {
 	CLIENT_DIRTY = 1,  /* in worker.output.dirty                                      */
@@ -64,7 +63,10 @@ struct client_conn {
 	struct subscriber *subscriber; /* Redis: it has subscribed to channels; or NULL: pubsub.h */
 	struct long_read *long_read;   /* memcached: it is served in batches; or NULL */
 	struct tracking_mode *tracking; /* Redis: or NULL; redis/tracking has the rest */
-	struct pace *pace;		/* its user has a rate; or NULL: pace.h */
+	/* pace.h: what was looked up for `known_user`, which may lag behind session.user. */
+	const struct redis_user *known_user;
+	struct user_slot *user_slot; /* or NULL */
+	struct pace *pace;	     /* NULL: the user has no rate */
 	uint32_t id;
 	uint32_t since_s;      /* monotonic: when it connected                      */
 	uint32_t skip;	       /* bytes of a refused request's body still to come    */
@@ -125,22 +127,6 @@ static inline void client_count(const struct client_conn *c, enum pool_metric m,
 {
 	struct pool_slot *slot = c->worker->slots[c->listener];
 	if (slot) metric_add(&slot->m[m], n);
-}
-
-/* The counters of its user, which are those of the pool that it came by; or NULL. */
-static inline struct stats_user *client_user_stats(const struct client_conn *c)
-{
-	const struct route *home = c->session.user ? worker_entry(c->worker, c->home) : NULL;
-	if (!home) return NULL;
-	const uint32_t index = redis_user_index(c->session.user);
-	return index < home->pool->user_count ? home->pool->users[index] : NULL;
-}
-
-static inline void client_count_for_user(const struct client_conn *c, enum user_metric m,
-					 uint64_t n)
-{
-	struct stats_user *user = client_user_stats(c);
-	if (user) metric_add(&user->slots[c->worker->core.index].m[m], n);
 }
 
 static inline void client_count_request(const struct client_conn *c, const struct server_pool *pool,

@@ -14,6 +14,8 @@ enum {
 
 struct pace {
 	struct io_timer timer;
+	struct stats_user *user;
+	uint32_t per_s;
 	uint64_t turn_us; /* of the client's next request; 0: it has none */
 };
 
@@ -40,41 +42,52 @@ bool client_is_paced(const struct client_conn *c)
 	return c->pace != NULL && c->pace->turn_us > core_now(&c->worker->core) + EARLY_US;
 }
 
-bool client_awaits_turn(struct client_conn *c)
+bool client_pause_until_turn(struct client_conn *c)
 {
-	const uint32_t per_s = redis_user_rate(c->session.user);
-	struct stats_user *user = per_s > 0 ? client_user_stats(c) : NULL;
-	if (user == NULL) return false;
-	struct core *core = &c->worker->core;
-	if (c->pace == NULL) {
-		c->pace = xcalloc(1, sizeof(*c->pace));
-		io_timer_init(&c->pace->timer, &core->loop, on_turn, c);
-	}
-	const bool is_new = c->pace->turn_us == 0;
-	if (is_new) c->pace->turn_us = take_turn_us(user, per_s, core_now(core));
+	struct pace *pace = c->pace;
+	const uint64_t now_us = core_now(&c->worker->core);
+	const bool is_new = pace->turn_us == 0;
+	if (is_new) pace->turn_us = take_turn_us(pace->user, pace->per_s, now_us);
 	if (!client_is_paced(c)) return false;
 	if (is_new) client_count_for_user(c, USER_delays, 1);
-	io_timer_set(&c->pace->timer, c->pace->turn_us - core_now(core));
+	io_timer_set(&pace->timer, pace->turn_us - now_us);
 	client_pause(c);
 	return true;
 }
 
-void client_use_turn(struct client_conn *c, const struct command *cmd)
+void client_spend_turn(struct client_conn *c)
 {
-	struct stats_user *user = client_user_stats(c);
-	if (c->pace != NULL) c->pace->turn_us = 0;
-	if (user == NULL) return;
-	struct user_slot *slot = &user->slots[c->worker->core.index];
-	metric_add(&slot->m[USER_requests], 1);
-	metric_add(&slot->m[USER_request_bytes], cmd->consumed);
+	c->pace->turn_us = 0;
 }
 
-void client_renew_pace(struct client_conn *c)
+/* Those of the pool that the client came by; or NULL. */
+static struct stats_user *find_stats(const struct client_conn *c)
 {
-	struct stats_user *user = client_user_stats(c);
-	if (user != NULL) __atomic_store_n(&user->next_turn_ns, 0, __ATOMIC_RELAXED);
-	client_end_pace(c);
-	client_look_again(c);
+	const struct route *home = worker_entry(c->worker, c->home);
+	if (home == NULL || c->session.user == NULL) return NULL;
+	const uint32_t index = redis_user_index(c->session.user);
+	return index < home->pool->user_count ? home->pool->users[index] : NULL;
+}
+
+void client_look_up_user(struct client_conn *c)
+{
+	struct stats_user *user = find_stats(c);
+	const uint32_t per_s = user != NULL ? redis_user_rate(c->session.user) : 0;
+	c->known_user = c->session.user;
+	c->user_slot = user != NULL ? &user->slots[c->worker->core.index] : NULL;
+	if (c->pace != NULL && c->pace->user == user && c->pace->per_s == per_s) return;
+	if (c->pace != NULL) {
+		/* Turns that were given out at the old rate do not hold. */
+		if (user != NULL && c->pace->user == user)
+			__atomic_store_n(&user->next_turn_ns, 0, __ATOMIC_RELAXED);
+		client_end_pace(c);
+		client_look_again(c);
+	}
+	if (per_s == 0 || (c->flags & CLIENT_DEAD)) return;
+	c->pace = xcalloc(1, sizeof(*c->pace));
+	c->pace->user = user;
+	c->pace->per_s = per_s;
+	io_timer_init(&c->pace->timer, &c->worker->core.loop, on_turn, c);
 }
 
 void client_end_pace(struct client_conn *c)

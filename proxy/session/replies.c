@@ -12,6 +12,7 @@
 #include "proxy/retry/queue.h"
 #include "proxy/routes/moving/flow.h"
 #include "proxy/server/base/outcome.h"
+#include "proxy/session/pace.h"
 #include "proxy/stats/error_counts.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/refusals.h"
@@ -150,7 +151,7 @@ static bool is_error(const struct server_pool *pool, struct slice reply)
 }
 
 /* For the client's user, and for Redis' INFO. `info` may be NULL. */
-static void client_count_error(const struct client_conn *c, const struct server_pool *pool,
+static void client_count_error(struct client_conn *c, const struct server_pool *pool,
 			       const struct op_info *info, struct slice text)
 {
 	client_count_for_user(c, USER_errors, 1);

@@ -84,7 +84,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 {
 	const struct op_info *info = cmd->info;
 	client_count_request(c, entry->pool, info);
-	if (c->session.user) client_use_turn(c, cmd);
+	client_use_turn(c, cmd);
 	c->session.last_command = (uint16_t)(info->id + 1);
 	if (!c->session.unlimited && !client_may(c, entry, cmd)) return;
 	if (monitors_exist(c->worker)) monitors_show(c, entry, cmd);
@@ -273,7 +273,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
-	if (c->session.user && r == PARSE_OK && client_awaits_turn(c)) return 0;
+	if (r == PARSE_OK && client_awaits_turn(c)) return 0;
 	if (r == PARSE_OK && (cmd.info->route == OP_LOCAL || cmd.info->route == OP_ALL) &&
 	    (way->codec->protocol == PROTOCOL_REDIS
 		 ? client_local_must_wait(c, &cmd)

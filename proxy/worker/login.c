@@ -104,6 +104,7 @@ void clients_stay_users(struct worker *w, const struct snapshot *old)
 		const struct redis_user *was = c->session.user;
 		if (!was) {
 			client_stay_nobody(c);
+			client_look_up_user(c);
 			continue;
 		}
 		bool stays = client_stay_user(c, slice_of(redis_user_name(was)));
@@ -112,7 +113,7 @@ void clients_stay_users(struct worker *w, const struct snapshot *old)
 		/* It may have subscribed to what its user may not hear any more, or have queued
 		 * what he may not do any more. */
 		if (new_rules) client_spoil_transaction(c);
-		if (is && redis_user_rate(is) != redis_user_rate(was)) client_renew_pace(c);
+		client_look_up_user(c);
 		if (!stays || (new_rules && (c->session.subscribed || c->is_monitor)))
 			client_close(c);
 	}
