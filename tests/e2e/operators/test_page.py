@@ -256,7 +256,7 @@ def test_the_copies_of_a_server(world, plane, browser, who):
     wait_summary(browser, "green", "OK")
     assert [row[:4] for row in browser.rows(".copies")] == [
         ["s0", pair.primary.text, "a", "primary"], ["s0", pair.replica.text, "b", "replica"]]
-    assert browser.text(".state small") == ("protected" if who == "agent" else "")
+    assert browser.text(".state small") == "protected"
     pair.replica.kill()
     assert "s0 is not protected" in wait_summary(browser, "yellow", "AT RISK")
     assert browser.rows(".copies")[1][3:] == ["away", "–"]
