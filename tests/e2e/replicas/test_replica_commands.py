@@ -268,7 +268,7 @@ def test_the_wait_for_a_replica_that_is_down_ends(world):
 
 @pytest.mark.slow
 def test_the_coordinator_takes_over_from_sentinel(world):
-    """The steps of reference/sentinel.md, where `host` is not the primary."""
+    """In one step, and while `host` is not the primary."""
     pair = Pair(world).wait_in_step()
     sentinel = world.add(Sentinel(world, pair.primary)).launch()
     pair.primary.call("SET", "k", "v")

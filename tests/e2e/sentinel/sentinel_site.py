@@ -9,6 +9,7 @@ from typing import Any, Callable
 
 from harness import env
 from harness.checkers.advice import Operator
+from harness.clients.tls import Certificates, Client
 from harness.clients.wire import decode
 from harness.env import free_port, wait_for
 from harness.pools.sentinel_hosts import MASTER, Host, fields, join, text
@@ -18,6 +19,7 @@ from harness.processes.sentinels import entry, info
 from harness.processes.servers import Redis
 
 PAGE = env.ROOT / "deploy/doc/reference/sentinel.md"
+POOL = "shop"
 HAND_OVER, WAY_BACK = "Step 2: let the coordinator promote", "The way back"
 
 
@@ -28,20 +30,40 @@ def manual_blocks(heading: str) -> list[list[str]]:
             for block in re.findall(r"```sh\n(.*?) *```", section, re.S)]
 
 
+class Tls:
+    """One certificate for all programs."""
+
+    def __init__(self, world: Any) -> None:
+        self.authority = Certificates(world.dir / "tls")
+        self.certificate, self.key = self.authority.make("site")
+
+    def redis_lines(self, port: int) -> list[str]:
+        return ["port 0", f"tls-port {port}", f"tls-cert-file {self.certificate}",
+                f"tls-key-file {self.key}", f"tls-ca-cert-file {self.authority.ca}",
+                "tls-auth-clients no", "tls-replication yes"]
+
+    def connect(self, address: tuple[str, int], **options: Any) -> Client:
+        return Client(address, self.authority, **options)
+
+
 class RedisWithFile(Redis):
     """A Redis or a Sentinel that starts from a file, which it may rewrite."""
 
-    def __init__(self, world: Any, lines: list[str], password: str | None, port: int = 0,
-                 is_sentinel: bool = False) -> None:
+    def __init__(self, world: Any, lines: list[str], password: str | None, tls: Tls | None,
+                 port: int = 0, is_sentinel: bool = False) -> None:
         super().__init__(world.dir, world.name("sentinel" if is_sentinel else "redis"),
                          password=password)
-        self.port = port or free_port()
+        self.port, self.tls = port or free_port(), tls
         self.path: Path = world.dir / f"{self.name}.conf"
-        lines = [f"bind {self.host}", f"port {self.port}", f"dir {world.dir}", *lines]
+        lines = [f"bind {self.host}", f"dir {world.dir}", *lines]
+        lines += tls.redis_lines(self.port) if tls else [f"port {self.port}"]
         lines += [f"requirepass {password}"] if password else []
         self.path.write_text("\n".join(lines) + "\n")
         self.argv = [PROGRAMS[0], self.path, *(["--sentinel"] if is_sentinel else [])]
         world.add(self)
+
+    def raw(self, **options: Any) -> Any:
+        return self.tls.connect(self.addr, **options) if self.tls else super().raw(**options)
 
     def ask(self, *words: Any) -> Any:
         return decode(self.call(*words))
@@ -69,14 +91,15 @@ class SentinelHost:
 
 class SentinelSite(Operator):
     """`password` is that of the instances and of the Sentinels. `listener` has further options of
-    the listeners' `sentinel`, and `options` those of the spec."""
+    the listeners' `sentinel`, and `options` those of the spec. With `tls`, the spec lists the
+    instances by host name."""
 
     def __init__(self, world: Any, source: str = "", password: str | None = None,
-                 down_after_ms: int = 3000, pool: str = "shop",
+                 down_after_ms: int = 3000, tls: Tls | None = None,
                  listener: dict[str, Any] | None = None, **options: Any) -> None:
         source = source or f"file:{world.dir / 'tree'}"
         super().__init__(world, source)
-        self.world, self.pool, self.password = world, pool, password
+        self.world, self.password, self.tls = world, password, tls
         self.instances = [self.new_instance() for _ in range(3)]
         for replica in self.instances[1:]:
             replica.call("REPLICAOF", *self.instances[0].addr)
@@ -87,21 +110,31 @@ class SentinelSite(Operator):
         auth = {"auth": {"password": password}} if password else {}
         agents = [world.add(Agent(world.dir, world.name("agent"), source, nanny=True,
                                   session_timeout_ms=None)) for _ in range(3)]
-        proxies = [world.add(FollowingProxy(world.dir, world.name("proxy"), agent.run_dir, [pool],
+        proxies = [world.add(FollowingProxy(world.dir, world.name("proxy"), agent.run_dir, [POOL],
                                             threads=1)) for agent in agents]
         self.hosts = [
             SentinelHost(agent, host, self.new_sentinel(host.sentinel[1], down_after_ms))
-            for agent, host in zip(agents, join(list(proxies), pool, **auth, **(listener or {})))]
+            for agent, host in zip(agents, join(list(proxies), POOL, **auth, **(listener or {})))]
         self.addresses = [text(host.listeners.sentinel) for host in self.hosts]
         self.wait_sentinels()
         self.spec = {"protocol": "redis", "mode": "storage", "distribution": "single",
                      "servers": [entry(MASTER, self.instances)], "sentinels": self.addresses,
                      **auth, **({"sentinel_auth": auth["auth"]} if auth else {}), **options}
+        if tls:
+            self.use_tls(tls)
+
+    def use_tls(self, tls: Tls) -> None:
+        trust = {"ca": tls.authority.ca}
+        servers = json.dumps(self.spec["servers"]).replace("127.0.0.1", "localhost")
+        self.spec |= {"tls": trust, "servers": json.loads(servers)}
+        for host in self.hosts:
+            host.listeners.extra = {"tls": {"certificate": tls.certificate, "key": tls.key}}
+            host.listeners.options["ping_tls"] = trust
 
     def new_instance(self) -> RedisWithFile:
         lines = ['save ""', "repl-diskless-sync-delay 0", f"dbfilename {self.world.name('dump')}"]
         lines += [f"masterauth {self.password}"] if self.password else []
-        instance = RedisWithFile(self.world, lines, self.password)
+        instance = RedisWithFile(self.world, lines, self.password, self.tls)
         instance.restart()
         return instance
 
@@ -111,9 +144,12 @@ class SentinelSite(Operator):
                  f"sentinel down-after-milliseconds {MASTER} {down_after_ms}",
                  f"sentinel failover-timeout {MASTER} {2 * down_after_ms}"]
         lines += [f"sentinel auth-pass {MASTER} {self.password}"] if self.password else []
-        sentinel = RedisWithFile(self.world, lines, self.password, port, is_sentinel=True)
+        sentinel = RedisWithFile(self.world, lines, self.password, self.tls, port, is_sentinel=True)
         sentinel.restart()
         return sentinel
+
+    def sentinel_ports(self) -> str:
+        return " ".join(str(host.sentinel.port) for host in self.hosts)
 
     def add_pool(self, name: str, spec: dict[str, Any]) -> None:
         path = self.world.dir / "spec.json"
@@ -122,7 +158,7 @@ class SentinelSite(Operator):
 
     def start_fleet(self) -> "SentinelSite":
         self.ctl("init")
-        self.add_pool(self.pool, self.spec)
+        self.add_pool(POOL, self.spec)
         for host in self.hosts:
             host.agent.launch()
             host.proxy.launch()

@@ -12,7 +12,7 @@ from harness.env import wait_for
 from harness.pools.replicated_store import stays
 from harness.pools.sentinel_hosts import MASTER, fields, soon, text
 from harness.processes.sentinels import entry, info
-from sentinel_site import SentinelSite
+from sentinel_site import SentinelSite, Tls
 
 FAILED, REFUSED = 1, 3
 OK = b"+OK\r\n"
@@ -39,9 +39,9 @@ def replace_primary(site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("password", [None, "secret"])
-def test_there_and_back_after_a_promotion(world, password):
-    site = SentinelSite(world, password=password).start_fleet()
+@pytest.mark.parametrize("password, has_tls", [(None, False), ("secret", False), ("secret", True)])
+def test_there_and_back_after_a_promotion(world, password, has_tls):
+    site = SentinelSite(world, password=password, tls=Tls(world) if has_tls else None).start_fleet()
     first = site.primary()
     direct = world.add(first.client())
     assert direct.resp("SET", "before", 1) == OK
@@ -52,13 +52,13 @@ def test_there_and_back_after_a_promotion(world, password):
     assert site.primary() is first
     second = replace_primary(site)
     site.wait_well()
-    with Raw(site.hosts[0].listeners.writable, timeout=60) as c:
+    with (site.tls.connect if has_tls else Raw)(site.hosts[0].listeners.writable, timeout=60) as c:
         assert not password or c.resp("AUTH", password) == OK
         assert c.resp("SET", "after", 2) == OK
 
     path = site.hosts[0].sentinel.path
     assert f"monitor {MASTER} {first.host} {first.port} 2" in path.read_text()
-    assert f"names {MASTER} at {second.text}" in site.way_back()
+    assert re.search(rf"names {MASTER} at \S+:{second.port}\n", site.way_back())
     assert site.primary() is second
     # After a failover by Sentinel, the replicas' login must work at the next primary too.
     third = replace_primary(site)
