@@ -8,7 +8,8 @@ const report = (error) => console.log("error", error.message);
 
 async function connect() {
   if (name.startsWith("ioredis")) {
-    // Version 5's detector ends the client for good if +switch-master comes while it asks a Sentinel.
+    // Version 5's detector ends the client for good if +switch-master comes while it asks a Sentinel:
+    // see test_ioredis_detector.py.
     const failoverDetector = name !== "ioredis5";
     return ["master", "slave"].map((role) =>
       new library({ sentinels, name: "mymaster", role, failoverDetector }).on("error", report));
