@@ -7,6 +7,7 @@ the list with its name. A framework enqueues jobs, which append "ok NUMBER TIME"
 
 import fcntl
 import itertools
+import json
 import re
 import subprocess
 import time
@@ -78,15 +79,27 @@ class Application:
         return events(self.ledger.read_text(), "ok") if self.worker else self.acknowledged()
 
     def works_since(self, moment: float) -> bool:
-        """True once it has finished ten writes or jobs that were acknowledged after `moment`."""
+        """True once it has made ten writes, and finished ten jobs, after `moment`. A worker on a
+        busy machine need not catch up."""
         if not self.writer.alive() or (self.worker and not self.worker.alive()):
             raise RuntimeError(f"{self.name} has exited")
-        new = {number for number, at in self.acknowledged() if at > moment}
-        return sum(number in new for number, _ in self.finished()) >= 10
+        return all(sum(at > moment for _, at in done) >= 10
+                   for done in (self.acknowledged(), self.finished()))
+
+    def wait_finished(self) -> None:
+        """Call it when the writer has stopped."""
+        last = self.acknowledged()[-1][0]
+        wait_for(lambda: last in dict(self.finished()), 300, f"{self.name} to catch up", every=0.5)
+
+    def reserved(self, primary: Any) -> set[int]:
+        """Jobs that a Celery worker had fetched when its connection broke. They stay in Redis, and
+        run after `visibility_timeout`."""
+        messages = primary.ask("HVALS", "unacked") if self.name == "Celery" else []
+        return {int(json.loads(one)[0]["headers"]["argsrepr"].strip("(,)")) for one in messages}
 
     def kept(self, primary: Any) -> set[int]:
         if self.worker:
-            return {number for number, _ in self.finished()}
+            return {number for number, _ in self.finished()} | self.reserved(primary)
         return set(map(int, primary.ask("LRANGE", self.name, 0, -1)))
 
     def cost(self, begin: float, end: float, kept: set[int]) -> Cost:
@@ -125,6 +138,10 @@ class Load:
         """Ends the last phase. Returns and prints {phase: {application: cost}}."""
         self.begin("")
         self.wait_works()
+        for application in self.applications:
+            application.writer.kill()
+        for application in self.applications:
+            application.wait_finished()
         kept = {a.name: a.kept(self.site.primary()) for a in self.applications}
         costs = {phase: {a.name: a.cost(begin, end, kept[a.name]) for a in self.applications}
                  for (phase, begin), (_, end) in itertools.pairwise(self.phases)}
