@@ -64,6 +64,8 @@ static const char *find_new_feature(const struct spec *wanted, const struct pool
 {
 	const char *rule = find_new_rule(in_force) == NULL ? find_new_rule(wanted->pool) : NULL;
 	if (rule != NULL) return rule;
+	if (wanted->pool->restoring != NULL && (in_force == NULL || in_force->restoring == NULL))
+		return "a restore";
 	if (wanted->has_default_transactions || splits_unwatched(in_force)) return NULL;
 	return splits_unwatched(wanted->pool) ? "transactions: split_unwatched" : NULL;
 }

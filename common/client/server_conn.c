@@ -566,6 +566,9 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 	case SERVER_RESP: r = resp_parse(c, in, &out->bytes.n); break;
 	case SERVER_META: r = meta_parse(c, in, &out->bytes.n); break;
 	case SERVER_BINARY: r = binary_parse(c, in, &out->bytes.n); break;
+	case SERVER_BYTES:
+		*out = (struct server_answer){ .bytes = in, .more = true };
+		return PARSE_OK;
 	case SERVER_LINES:
 		r = line_parse(in, &out->bytes.n);
 		out->more = metadump_is_item(in) || slice_begins(in, SLICE("STAT ")) ||

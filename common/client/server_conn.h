@@ -88,6 +88,7 @@ enum server_answer_kind {
 	SERVER_LINES,  /* memcached: each line that is "OK", or begins with "key=" or
 			* "STAT ", by itself; then the first other line                     */
 	SERVER_BINARY, /* memcached: one reply of the binary protocol */
+	SERVER_BYTES,  /* whatever arrives, in pieces, until the connection ends */
 };
 
 struct server_answer {

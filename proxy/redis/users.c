@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "common/proto/redis/resp_effects.h"
 #include "proxy/redis/own_client.h"
+#include "proxy/redis/used_databases.h"
 
 static const char wrong_password[] =
     "WRONGPASS invalid username-password pair or user is disabled.";
@@ -88,37 +88,13 @@ static bool may_run(const struct redis_user *u, const struct op_info *info)
 	       redis_user_may_run(u, info->access == OP_READ ? RESP_KEYS : RESP_FLUSHDB);
 }
 
-static bool may_name_database(const struct database_set *allowed, struct slice word)
-{
-	int64_t number = 0;
-	return arg_integer(word, &number) && database_set_has(allowed, (uint64_t)number);
-}
-
-/* Commands behind a SELECT in a transaction need the right to the database before it as well, since
- * they run there if the server refuses the SELECT. */
 static bool may_use_databases(const struct session *s, const struct command *cmd)
 {
 	const struct database_set *allowed = redis_user_databases(s->user);
-	const struct op_info *info = cmd->info;
-	if (!allowed->is_confined) return true;
-	switch (info->id) {
-	case RESP_FLUSHALL:
-	case RESP_MONITOR:
-	case RESP_SLOWLOG_GET: return false;
-	case RESP_SELECT: return may_name_database(allowed, cmd->argv[1]);
-	case RESP_MOVE:
-		if (!may_name_database(allowed, cmd->argv[2])) return false;
-		break;
-	case RESP_COPY:
-		for (uint32_t i = 3; i + 1 < cmd->argc; i++)
-			if (resp_is(cmd->argv[i], "db") &&
-			    !may_name_database(allowed, cmd->argv[i + 1]))
-				return false;
-		break;
-	}
-	const bool uses_own = cmd->key_count > 0 || info->id == RESP_LEARNT ||
-			      resp_runs_script(info) || redis_command_uses_database(info->id);
-	return !uses_own || database_set_has(allowed, s->database);
+	/* These show the requests of all databases. */
+	if (cmd->info->id == RESP_MONITOR || cmd->info->id == RESP_SLOWLOG_GET)
+		return !allowed->is_confined;
+	return command_stays_in(cmd, s, allowed);
 }
 
 static bool user_may(const struct session *s, const struct command *cmd, struct scratch *out)

@@ -46,12 +46,13 @@ struct session {
 	uint16_t last_command;	     /* its op_info.id + 1; 0: none yet */
 	union {
 		struct {
-			bool in_transaction; /* behind a MULTI */
-			bool subscribed;     /* to at least one channel */
-			uint8_t muted;	     /* enum muted */
-			bool is_read_only;   /* its listener has `read_only` */
+			bool in_transaction;	/* behind a MULTI */
+			bool subscribed;	/* to at least one channel */
+			uint8_t muted;		/* enum muted */
+			bool is_read_only : 1;	/* its listener has `read_only` */
+			bool meets_restore : 1; /* some pool has `restoring` */
 		};
-		uint32_t any_state; /* each request tests all four at once */
+		uint32_t any_state; /* each request tests all at once */
 	};
 	uint32_t database;	  /* SELECT */
 	uint16_t server_database; /* the same with `distribution: single`; else 0 */

@@ -332,6 +332,9 @@ static enum err build_root(struct built_pool *b, const struct snapshot_input *in
 	b->fence = pool_fence(p, in);
 	b->waits = waits_for_agent(p, in);
 	if (p->root && b->fence != ERR_NONE) p->root = route_fence_new(p->root, b->fence);
+	/* For routes. The pool's own clients get restore_refusal(). */
+	else if (p->root && p->spec->restoring && !pool_is_single(p->spec))
+		p->root = route_fence_new(p->root, ERR_LOADING);
 	return p->root ? ERR_NONE : ERR_NOMEM;
 }
 

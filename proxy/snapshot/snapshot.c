@@ -304,6 +304,7 @@ static void snapshot_list_pools(struct snapshot *s)
 		const struct server_pool *p = s->pools[i] = &s->built[i]->rings[0];
 		if (p->next) s->pools[s->pool_count++] = p->next;
 		s->fenced |= s->built[i]->fence != ERR_NONE;
+		s->has_restore |= p->spec->restoring != NULL;
 		s->needs_labels |= p->needs_labels;
 	}
 	/* Only new pools: workers are reading the others. */

@@ -35,6 +35,7 @@ struct snapshot {
 	uint32_t pool_count;
 	uint32_t dest_count; /* all numbers of destinations are lower; some may be unused */
 	bool fenced;	     /* some pool is not served at all: the topology is out of date */
+	bool has_restore;    /* some pool has `restoring` */
 	const struct route **entries; /* where listener number i leads; NULL: nowhere */
 	struct route **trees;	      /* entries[i], when that is no pool's own route; or NULL   */
 	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */

@@ -686,6 +686,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	c->since_s = c->active_s = client_now_s(c);
 	c->session.resp = 2;
 	c->session.is_read_only = worker_role(w, listener).is_read_only;
+	client_follow_restore(c);
 	c->reply_bits = FIRST_BITS;
 	if (w->large_bits[listener] > FIRST_BITS) c->reply_bits = w->large_bits[listener];
 	const struct route *entry = worker_entry(w, listener);

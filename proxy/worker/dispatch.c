@@ -22,6 +22,7 @@
 #include "proxy/redis/transaction/transaction.h"
 #include "proxy/redis/transaction/wait_replicas.h"
 #include "proxy/redis/transaction/watch.h"
+#include "proxy/redis/used_databases.h"
 #include "proxy/session/guesses.h"
 #include "proxy/session/local.h"
 #include "proxy/session/replies.h"
@@ -61,6 +62,8 @@ bool client_answer_in_state(struct client_conn *c, const struct route *entry,
 	session_count_muted(s);
 	if (s->subscribed && client_answer_subscribed(c, cmd)) return true;
 	const char *refusal = read_only_refusal(s, cmd->info);
+	if (!refusal && s->meets_restore && entry == entry->pool->root)
+		refusal = restore_refusal(s, entry->pool->spec, cmd);
 	if (refusal) {
 		client_spoil_transaction(c);
 		client_say(c, cmd->info, slice_of(refusal));

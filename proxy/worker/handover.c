@@ -106,6 +106,7 @@ void client_arrive(struct worker *w, struct moved_client *m)
 	c->session = m->session;
 	c->session.user = NULL;
 	client_follow_role(c);
+	client_follow_restore(c);
 	replica_readers_record_write(&w->core, c->id); /* it may have written a moment ago */
 	bool good = !m->user || client_stay_user(c, slice_of(m->user));
 	if (!m->user) client_stay_nobody(c);

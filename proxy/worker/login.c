@@ -2,6 +2,7 @@
 
 #include "common/proto/memcached/codec_mc_binary.h"
 #include "proxy/redis/transaction/queued.h"
+#include "proxy/redis/used_databases.h"
 #include "proxy/redis/users.h"
 #include "proxy/session/pace.h"
 #include "proxy/session/replies.h"
@@ -83,6 +84,17 @@ static bool must_come_anew(const struct worker *w, const struct client_conn *c,
 	return was && pool_needs_new_login(is->pool->spec, was->pool->spec->name);
 }
 
+void client_follow_restore(struct client_conn *c)
+{
+	const struct snapshot_view *view = c->worker->core.view;
+	c->session.meets_restore = view && view->snapshot->has_restore;
+	const struct route *entry =
+	    c->session.meets_restore ? worker_entry(c->worker, c->listener) : NULL;
+	if (!entry || !restore_closes_database(&c->session, entry->pool->spec)) return;
+	client_spoil_transaction(c);
+	if (c->waiter) client_close(c); /* it would pop what is restored */
+}
+
 void client_follow_role(struct client_conn *c)
 {
 	const bool is_read_only = worker_role(c->worker, c->home).is_read_only;
@@ -101,6 +113,8 @@ void clients_stay_users(struct worker *w, const struct snapshot *old)
 			continue;
 		}
 		client_follow_role(c);
+		client_follow_restore(c);
+		if (c->flags & CLIENT_DEAD) continue;
 		const struct redis_user *was = c->session.user;
 		if (!was) {
 			client_stay_nobody(c);

@@ -29,5 +29,7 @@ bool pool_needs_new_login(const struct pool_spec *is, const char *was);
 void client_stay_nobody(struct client_conn *c);
 /* Make the client read-only if its listener is. */
 void client_follow_role(struct client_conn *c);
+/* For a new client, and after a new snapshot: a restore may have closed its database. */
+void client_follow_restore(struct client_conn *c);
 
 #endif

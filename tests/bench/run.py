@@ -46,6 +46,7 @@ PARTS = {  # name: what it measures
 OTHERS = {  # benchmarks that are programs of their own: what each measures
     "features": "each feature beside a control",
     "flood": "a user's rate, and its neighbour's latency",
+    "backup": "backup and restore, beside redis-cli --pipe",
     "life": "a cache whose servers die and return",
     "failover": "a primary that fails, beside Sentinel",
     "queues": "blocking pops and WATCH, beside one Redis",

@@ -9,6 +9,7 @@
 
 #include "agent/change/new_addresses.h"
 #include "agent/change/reach.h"
+#include "agent/change/restore_change.h"
 #include "agent/change/single_change.h"
 #include "agent/ctl/args.h"
 #include "agent/ctl/cluster_guard.h"
@@ -147,7 +148,8 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 	spec_parse_as(text, now->omitted, now->name, label, &spec, &issues);
 	if (spec != NULL) view_complete_spec(now, spec);
 	/* The other checks would give advice that such a pool cannot follow. */
-	if (spec != NULL && !single_change_keeps_server(view_goal(now), spec->pool, &at)) {
+	if (spec != NULL && (!single_change_keeps_server(view_goal(now), spec->pool, &at) ||
+			     !restore_change_keeps_ring(view_goal(now), spec->pool, &at))) {
 		issues_add(&issues, &at);
 		spec_free(&spec);
 	}
@@ -399,11 +401,12 @@ static void history_note(struct ctl *c, const char *pool, struct slice old, stru
 enum ctl_exit history_text(const char *pool, const char *text, bool confirm,
 			   struct scratch *text_out)
 {
-	struct edit edits[WORDS + 1];
+	struct edit edits[WORDS + 2];
 	struct spec *spec = NULL;
 	struct config_issues issues;
 	spec_parse_as(slice_of(text), OMITTED_FOLLOWS_OPTIONS, pool, "history", &spec, &issues);
 	uint32_t n = forget_words(spec, true, edits);
+	edits[n++] = (struct edit){ .op = EDIT_REMOVE, .path = { { "restoring" } }, .depth = 1 };
 	confirm = confirm && spec != NULL && !pool_is_cluster(spec->pool);
 	if (confirm)
 		edits[n++] = (struct edit){ .op = EDIT_SET,

@@ -28,7 +28,7 @@ bool database_set_read(struct database_set *set, const char *list)
 
 struct database_set database_set_copy(const struct database_set *set)
 {
-	struct database_set copy = { .is_confined = set->is_confined };
+	struct database_set copy = { .is_confined = set->is_confined, .lists_others = set->lists_others };
 	for (uint32_t i = 0; i < set->count; i++) add(&copy, set->numbers[i]);
 	return copy;
 }
@@ -42,6 +42,6 @@ void database_set_fini(struct database_set *set)
 bool database_set_has(const struct database_set *set, uint64_t number)
 {
 	for (uint32_t i = 0; i < set->count; i++)
-		if (set->numbers[i] == number) return true;
-	return !set->is_confined;
+		if (set->numbers[i] == number) return !set->lists_others;
+	return !set->is_confined || set->lists_others;
 }

@@ -10,7 +10,8 @@
 #include <stdint.h>
 
 struct database_set {
-	bool is_confined; /* false: all databases */
+	bool is_confined;  /* false: all databases */
+	bool lists_others; /* the set has all databases but `numbers` */
 	uint32_t count;
 	uint64_t *numbers;
 };

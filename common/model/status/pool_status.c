@@ -101,6 +101,7 @@ const struct schema pool_status_schema = SCHEMA(
 	MEMBER_OF(symptoms, pool_symptoms, .key = WHOLE_VALUE),
 	MEMBER_MAP_OF(slow_servers, slow_server, .if_empty = OMITTED),
 	MEMBER_MAP_OF(restarted, server_time, .if_empty = OMITTED),
+	MEMBER(restoring, .if_empty = OMITTED),
 	MEMBER(warnings),
 	MEMBER(pods, .if_empty = OMITTED),
 	MEMBER(helm_release, .if_empty = OMITTED),
@@ -161,6 +162,7 @@ static const char *help_for_ejection(struct arena *a, const struct diagnosis_con
 void pool_status_diagnose(struct arena *a, struct pool_status *p,
 			  const struct diagnosis_context *context)
 {
+	if (context->pool != NULL) p->restoring = arena_text(a, context->pool->restoring);
 	array_each (fault, p->faults) diagnosis_add(a, context, fault);
 	array_each (e, p->ejected)
 		if (!e->by_hand) e->help = help_for_ejection(a, context, e);

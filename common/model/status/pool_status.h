@@ -114,6 +114,7 @@ struct pool_status {
 	struct tree_facts tree;
 	bool coordinator_silent;
 	struct transition_status *transition;
+	const char *restoring; /* the pool's option */
 
 	struct pool_faults faults;
 	int64_t failed_percent;

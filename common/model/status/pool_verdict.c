@@ -334,6 +334,17 @@ static void find_rejected(struct judgement *j)
 	else say(j, "%s", ADVISE(LAST_GOOD_SPEC, .pool = p->pool));
 }
 
+static void find_restore(struct judgement *j)
+{
+	if (!text_is_set(j->p->restoring)) return;
+	const char *database = strchr(j->p->restoring, ':');
+	const char *help = arena_text(j->a, ADVISE(ABANDON_RESTORE, .pool = j->p->pool));
+	begin_problem(j, 0, help);
+	say(j, "%s%s is closed while a backup is restored", database ? "database " : "it",
+	    database ? database + 1 : "");
+	say(j, "%s", help);
+}
+
 static void find_no_spec(struct judgement *j)
 {
 	if (j->p->state != SPEC_MISSING) return;
@@ -479,6 +490,7 @@ static const struct condition {
 } conditions[] = {
 	{ find_no_primary, WORD_DOWN, RANK_CACHE_FAILS },
 	{ find_cluster_down, WORD_DOWN, RANK_CACHE_FAILS },
+	{ find_restore, WORD_DEGRADED, RANK_CACHE_FAILS },
 	{ find_cluster_degraded, WORD_DEGRADED, RANK_CACHE_FAILS },
 	{ find_failing_servers, WORD_DEGRADED, RANK_CACHE_FAILS },
 	{ find_impact, WORD_DEGRADED, RANK_CACHE_FAILS },

@@ -1,0 +1,149 @@
+#include "agent/ctl/backup/key_copy.h"
+
+#include "common/proto/redis/codec_resp_types.h"
+
+enum {
+	UNSENT_MAX = 8 << 20, /* bytes that wait for the target, before the reader must wait */
+	UNCONFIRMED_MAX = 32 << 20, /* a primary drops a replica that falls far behind */
+};
+
+struct key_copy {
+	struct calls *calls;
+	struct store_link *reader;
+	struct target *target;
+	struct key_counts *counts;
+	bool has_deadlines;
+	uint64_t found_keys, unconfirmed_bytes;
+	struct scratch next_page; /* the reply to SCAN */
+	struct scratch request;
+};
+
+struct copied_key {
+	struct key_copy *copy;
+	struct slice name;
+	int64_t deadline_ms; /* Unix time; 0 or less: none */
+	struct store_link *owner;
+};
+
+static void ask(struct key_copy *k, struct store_link *l, server_answer_fn fn, void *ctx,
+		const struct slice *words, size_t count)
+{
+	scratch_clear(&k->request);
+	resp_put_command(&k->request, words, count);
+	link_ask(l, SERVER_RESP, scratch_slice(&k->request), fn, ctx);
+}
+
+static void refuse_key(const struct copied_key *key, struct store_link *l, struct slice reply)
+{
+	struct arena *a = &key->copy->calls->arena;
+	link_refused(l, arena_printf(a, "the key %s", printable_text(a, key->name)), reply);
+}
+
+static void on_restored(void *ctx, const struct server_answer *a)
+{
+	const struct copied_key *key = ctx;
+	if (!link_got(key->owner, a)) return;
+	if (slice_begins(a->bytes, SLICE("-BUSYKEY"))) key->copy->counts->present++;
+	else if (resp_is_error(a->bytes)) refuse_key(key, key->owner, a->bytes);
+	else key->copy->counts->copied++;
+}
+
+static void on_deadline(void *ctx, const struct server_answer *a)
+{
+	struct copied_key *key = ctx;
+	if (link_got(key->copy->reader, a) && !resp_integer(a->bytes, &key->deadline_ms))
+		refuse_key(key, key->copy->reader, a->bytes);
+}
+
+static void on_dump(void *ctx, const struct server_answer *a)
+{
+	struct copied_key *key = ctx;
+	struct key_copy *k = key->copy;
+	char deadline[24] = "0";
+	if (!link_got(k->reader, a) || resp_is_nil(a->bytes)) return;
+	k->found_keys++;
+	if (resp_is_error(a->bytes)) refuse_key(key, k->reader, a->bytes);
+	if (k->target == NULL) {
+		k->counts->copied++;
+		return;
+	}
+	if (key->deadline_ms > 0)
+		snprintf(deadline, sizeof(deadline), "%lld", (long long)key->deadline_ms);
+	key->owner = k->target->servers.items[ring_lookup(k->target->ring, key->name, NULL)].link;
+	k->unconfirmed_bytes += key->name.n + a->bytes.n;
+	ask(k, key->owner, on_restored, key,
+	    RESP_WORDS(SLICE("RESTORE"), key->name, slice_of(deadline), resp_text(a->bytes),
+		       SLICE("ABSTTL")));
+}
+
+static void on_page(void *ctx, const struct server_answer *a)
+{
+	struct key_copy *k = ctx;
+	if (link_got(k->reader, a)) scratch_puts(&k->next_page, a->bytes);
+}
+
+static void ask_page(struct key_copy *k, uint64_t cursor)
+{
+	char text[24];
+	snprintf(text, sizeof(text), "%llu", (unsigned long long)cursor);
+	ask(k, k->reader, on_page, k,
+	    RESP_WORDS(SLICE("SCAN"), slice_of(text), SLICE("COUNT"), SLICE("4000")));
+}
+
+static void pace_reader(void *ctx)
+{
+	const struct key_copy *k = ctx;
+	size_t unsent = 0;
+	array_each (s, k->target->servers) unsent += server_conn_unsent(s->link->conn);
+	server_conn_hold(k->reader->conn, unsent > UNSENT_MAX);
+}
+
+/* Copies the keys of k->next_page, and gets the page after it, if there is one. */
+static void copy_page(struct key_copy *k)
+{
+	struct arena a = { 0 };
+	struct scratch reply = k->next_page;
+	struct scan_page page = { 0 };
+	k->next_page = (struct scratch){ 0 };
+	if (!redis_scan_read(scratch_slice(&reply), &page))
+		link_refused(k->reader, "SCAN", scratch_slice(&reply));
+	struct copied_key *key = arena_alloc(&a, (page.elements.left + 1) * sizeof(*key));
+	for (; page.elements.left > 0; key++) {
+		*key =
+		    (struct copied_key){ .copy = k, .name = resp_text(resp_next(&page.elements)) };
+		if (resp_key_is_ours(key->name)) {
+			k->found_keys++;
+			continue;
+		}
+		if (k->has_deadlines)
+			ask(k, k->reader, on_deadline, key,
+			    RESP_WORDS(SLICE("PEXPIRETIME"), key->name));
+		ask(k, k->reader, on_dump, key, RESP_WORDS(SLICE("DUMP"), key->name));
+	}
+	/* Behind the dumps, so that the reader scans while the target restores. */
+	if (page.cursor != 0) ask_page(k, page.cursor);
+	links_wait(&k->calls->links);
+	scratch_fini(&reply);
+	arena_fini(&a);
+}
+
+void keys_copy(struct calls *c, struct store_link *reader, const struct info_database *database,
+	       struct target *target, struct key_counts *counts)
+{
+	struct key_copy k = { c, reader, target, counts, .has_deadlines = database->expires > 0 };
+	call_select(reader, database->number);
+	ask_page(&k, 0);
+	links_wait(&c->links);
+	c->links.on_turn = target != NULL ? pace_reader : NULL;
+	c->links.ctx = &k;
+	while (k.next_page.n > 0 && !calls_failed(c)) {
+		copy_page(&k);
+		if (target == NULL || k.unconfirmed_bytes < UNCONFIRMED_MAX) continue;
+		target_await_replicas(target);
+		k.unconfirmed_bytes = 0;
+	}
+	c->links.on_turn = NULL;
+	if (database->keys > k.found_keys) counts->expired += database->keys - k.found_keys;
+	scratch_fini(&k.next_page);
+	scratch_fini(&k.request);
+}
