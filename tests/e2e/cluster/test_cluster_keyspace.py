@@ -106,8 +106,10 @@ def test_clients_see_one_plain_redis(world, cluster):
     fill(c, 30)
     for words in (["INFO"], ["INFO", "everything"]):
         lines = decode(c.resp(*words)).decode().splitlines()
-        assert {"cluster_enabled:0", "redis_mode:standalone", "role:master",
-                "db0:keys=30,expires=0,avg_ttl=0"} <= set(lines)
+        assert {"cluster_enabled:0", "redis_mode:standalone", "role:master"} <= set(lines)
+        # Newer servers add a count of the hashes whose fields expire.
+        assert [line.split(",")[:3] for line in lines if line.startswith("db")] == \
+            [["db0:keys=30", "expires=0", "avg_ttl=0"]]
         assert not [line for line in lines if line.endswith(("mode:cluster", "cluster_enabled:1"))]
     assert decode(c.resp("CONFIG", "GET", "cluster-enabled")) == [b"cluster-enabled", b"no"]
     assert c.resp("CLUSTER", "SLOTS").startswith(b"-ERR ")
