@@ -14,7 +14,8 @@ bool restore_change_keeps_ring(const struct pool_spec *from, const struct pool_s
 	pool_label_ring(to, is);
 	if (strcmp(was, is) == 0) return true;
 	snprintf(why_out->where, sizeof(why_out->where), "restoring");
-	snprintf(why_out->why, sizeof(why_out->why), "the ring cannot change during a restore; %.270s",
+	snprintf(why_out->why, sizeof(why_out->why),
+		 "the ring cannot change during a restore; %.270s",
 		 ADVISE(ABANDON_RESTORE, .pool = from->name));
 	return false;
 }

@@ -24,10 +24,13 @@ static bool check_password(struct local_reply *a, struct slice user, struct slic
 	const struct pool_spec *pool = a->env->pool;
 	struct session *s = a->env->session;
 	const struct redis_user *u = redis_users_find(&pool->users, user);
-	bool owner = slice_eq(user, slice_of(session_owner_name(pool))) &&
+	const bool is_user = u && redis_user_may_enter(u, password);
+	/* A user with the pool's own name and password has its rules. */
+	bool owner = !(is_user && !redis_user_needs_no_password(u)) &&
+		     slice_eq(user, slice_of(session_owner_name(pool))) &&
 		     (pool->auth_password ? same_secret(password, pool->auth_password)
 					  : pool->users.count == 0);
-	if (!owner && !(u && redis_user_may_enter(u, password))) {
+	if (!owner && !is_user) {
 		put_error(a, "%s", wrong_password);
 		a->wrong_password = true;
 		return false;

@@ -9,6 +9,7 @@
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/sentinel/foreign_close.h"
 #include "agent/ctl/sentinel/masters.h"
+#include "agent/ctl/sentinel/pool_fit.h"
 #include "agent/ctl/sentinel/release.h"
 #include "agent/ctl/sentinel/sentinel_file.h"
 #include "agent/ctl/spec/spec_change.h"
@@ -108,6 +109,7 @@ static enum ctl_exit check_step(const struct hand_over *h)
 	if (!masters_ask(h->a, sentinels, &masters)) return CTL_FAILED;
 	if (masters.count == 0) ctl_say("these Sentinels monitor no master");
 	enum ctl_exit e = masters.count > 0 ? CTL_OK : CTL_FAILED;
+	if (!pool_fits_clients(h->a, view_pool(v))) e = CTL_FAILED;
 	json_t *found = arena_hold(h->a, json_array());
 	array_each (m, masters) {
 		if (is_named_before(masters, m)) continue;
@@ -136,9 +138,10 @@ const struct ctl_command cmd_sentinel_check = {
 	.name = "sentinel check",
 	.operands = "POOL HOST:PORT...",
 	.help = "check that each master of these Sentinels has a pool",
-	.more = "A master has a pool if a server of any pool has the master's name, and lists the\n"
-		"master as an instance. Otherwise the exit status is 1. The Sentinels are asked\n"
-		"with the `tls` of POOL.\n",
+	.more =
+	    "A master has a pool if a server of any pool has the master's name, and lists the\n"
+	    "master as an instance. Otherwise the exit status is 1. So it is if clients use a\n"
+	    "database or a user that POOL lacks. The Sentinels are asked with the `tls` of POOL.\n",
 	.least = 2,
 	.most = 1 + SENTINELS_MAX,
 	.first = OPERAND_POOL,
@@ -167,6 +170,10 @@ static enum ctl_exit close_step(const struct hand_over *h)
 	if (!masters_ask(h->a, listeners, &masters) ||
 	    !masters_lead_to(masters, listeners, v->name)) {
 		ctl_say("%s: nothing was closed, because clients might not find a proxy", v->name);
+		return CTL_REFUSED;
+	}
+	if (!pool_fits_clients(h->a, view_pool(v))) {
+		ctl_say("%s: nothing was closed", v->name);
 		return CTL_REFUSED;
 	}
 	warn_of_unknown_names(view_pool(v), masters);

@@ -28,7 +28,8 @@ bool database_set_read(struct database_set *set, const char *list)
 
 struct database_set database_set_copy(const struct database_set *set)
 {
-	struct database_set copy = { .is_confined = set->is_confined, .lists_others = set->lists_others };
+	struct database_set copy = { .is_confined = set->is_confined,
+				     .lists_others = set->lists_others };
 	for (uint32_t i = 0; i < set->count; i++) add(&copy, set->numbers[i]);
 	return copy;
 }

@@ -332,7 +332,10 @@ static void help_fault(struct patient *p, struct pool_fault *fault)
 	case FAULT_NO_SCRIPTS: help_option(p, ADVICE_ALLOW_SCRIPTS, "allow_scripts: true"); break;
 	case FAULT_NO_KEYLESS: help_keyless(p); break;
 	case FAULT_NO_CONFIG: help_option(p, ADVICE_ALLOW_CONFIG, "allow_config: true"); break;
-	case FAULT_NO_DATABASE: say(p, "add the database to the pool's `databases`"); break;
+	case FAULT_NO_DATABASE:
+		say(p, "`distribution: single` gives a pool of one server the server's databases. "
+		       "The option `databases` adds new, empty ones");
+		break;
 	case FAULT_VALUE_MAX: help_option(p, ADVICE_ALLOW_LARGE_VALUES, "value_max: SIZE"); break;
 	case FAULT_REQUEST_MAX: say(p, "raise `request_max`: " IN_THE_FILE); break;
 	case FAULT_REPLY_MAX: say(p, "raise `reply_max`: " IN_THE_FILE); break;

@@ -64,6 +64,8 @@ def test_commands_are_answered_as_by_valkey(world):
     with direct.raw() as theirs:
         assert theirs.resp("AUTH", "ads", "pw") == OK
         for line in filter(None, map(str.strip, COMMANDS)):
+            if "REPLACE DB" in line:
+                continue  # Valkey 9.1.0 overlooks a DB behind REPLACE, and copies the key
             said, wanted = ours.resp(*line.split()), theirs.resp(*line.split())
             assert said.split(b" ")[0] == wanted.split(b" ")[0], line
 
@@ -91,6 +93,15 @@ def test_a_select_that_the_server_refuses_leads_nowhere_else(world):
     replies = ads.resp_all([("MULTI",), ("SELECT", 99), ("SET", "k", "x"), ("EXEC",)])
     assert replies[2] == REFUSED and replies[3].startswith(b"-EXECABORT ")
     assert server.call("EXISTS", "k") == b":0\r\n"
+
+
+@pytest.mark.parametrize("default, is_confined", [(rules("db=1"), True), ("on nopass db=1", False)])
+def test_a_user_with_the_pools_own_password_has_its_rules(world, default, is_confined):
+    proxy = world.proxy({"p": pool("redis", world.redis(1), distribution="single",
+                                   auth={"password": "pw"}, redis_users={"default": default})})
+    with proxy.raw() as c:
+        assert c.resp("AUTH", "pw") == OK
+        assert c.resp("SELECT", 3) == (REFUSED if is_confined else OK)
 
 
 def test_scripts_must_be_allowed(world):

@@ -197,3 +197,29 @@ def test_release_changes_nothing_unless_replication_will_work(world):
     for _ in range(2):
         site.ctl(*words)
         assert site.primary().call("CLIENT", "LIST", "TYPE", "replica").count(b" user=copy ") == 2
+
+
+def test_nothing_is_closed_for_a_pool_that_lacks_a_database_or_a_user(world):
+    site = SentinelSite(world, listener={"down_after_ms": soon()}, distribution="ketama")
+    site.start_fleet()
+    primary, billing = site.primary(), world.add(site.primary().client())
+    site.instances[2].call("CONFIG", "SET", "replica-priority", 0)
+    primary.call("ACL", "SETUSER", "billing", "on", ">pw", "~*", "+@all")
+    assert billing.resp_all([("AUTH", "billing", "pw"), ("SELECT", 2), ("SET", "k", 1)]) == [OK] * 3
+    said = site.ctl("sentinel", "check", "shop", *site.addresses, expect=FAILED)
+    assert said.count("database 2 is in use") == said.count("logs in as 'billing'") == 1
+    assert f"{site.instances[2].text} has replica-priority 0" in said
+
+    site.ctl("pool", "set", "shop", "sentinels=", "promoted_by=other", "--wait")
+    for host in site.hosts:
+        host.sentinel.stop()
+        host.has_listener = True
+        host.listeners.reload()
+    words = ["sentinel", "close", "shop", *site.addresses]
+    site.wait_text("database 2 is in use", read=lambda: site.ctl(*words, expect=REFUSED))
+    site.ctl("pool", "set", "shop", "distribution=single", "--wait")
+    assert "logs in as 'billing'" in site.ctl(*words, expect=REFUSED)
+    assert billing.resp("GET", "k") == b"$1\r\n1\r\n"
+    users = json.dumps({"billing": "on nopass ~* +@all", "default": "on nopass ~* &* +@all"})
+    site.ctl("pool", "set", "shop", f"redis_users={users}", "--wait")
+    assert "closed 1 foreign connection," in site.ctl(*words) and is_closed(billing)
