@@ -137,7 +137,7 @@ def test_info_and_config_are_those_of_all_servers(world, hello):
         for i in range(90):
             c.resp("SET", f"k{i}", "v", *(["EX", "1000"] if i < 30 else []))
         info, first = info_of(c), info_of(direct[0])
-        keys = re.match(r"keys=(\d+),expires=(\d+),avg_ttl=\d+$", info["db0"])
+        keys = re.match(r"keys=(\d+),expires=(\d+),avg_ttl=\d+(,\w+=0)?$", info["db0"])
         assert (int(keys[1]), int(keys[2])) == (int(c.resp("DBSIZE")[1:]), 30)
         assert (info["maxmemory"], info["maxmemory_human"]) == ("90000000", "85.83M")
         assert info["maxmemory_policy"] == "volatile-lru"

@@ -214,6 +214,8 @@ class Compared:
                 self.restored.add(form[2])
             else:
                 self.restored.discard(form[2])
+        if name == "role" and want[:1] == reply[:1] == b"*":
+            return decode(reply)[::2] == decode(want)[::2]  # the offset is each server's own
         if name == "object|encoding" and form[2] in self.restored:
             return reply[:1] == want[:1]
         return (want in (reply, VALKEYS_WORDS.get(reply)) or STALE_ERRNO in (reply, want)
