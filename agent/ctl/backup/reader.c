@@ -38,6 +38,8 @@ static struct texts arguments(struct calls *c, const struct reader *r, const cha
 		{ "--unixsocket", path_of(c, r, "socket") },
 		{ "--dir", r->folder },
 		{ "--save", "" },
+		{ "--rdbcompression", "no" }, /* of dumps */
+		{ "--rdbchecksum", "no" },    /* the manifest's was checked */
 		{ "--loglevel", "warning" },
 		{ "--databases", arena_printf(&c->arena, "%lld", databases) },
 		{ "--replicaof", "127.0.0.1", "0" }, /* nothing can listen at port 0 */
