@@ -139,6 +139,7 @@ pools:
     # inflight_max: 100000
     # value_max: 64m
     # keepalive: true
+    # restoring: ...                  # names the backup that is being restored
 
   sessions:
     protocol: redis

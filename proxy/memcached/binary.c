@@ -158,9 +158,8 @@ size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 		client_await_meta(c);
 		return 0;
 	}
-	if (r == PARSE_OK && client_awaits_turn(c)) return 0;
-	if (r == PARSE_OK &&
-	    (client_flush_must_wait(c, &b.cmd) || server_sums_must_wait(c, entry, &b.cmd))) {
+	if (r == PARSE_OK && (client_awaits_turn(c) || client_flush_must_wait(c, &b.cmd) ||
+			      server_sums_must_wait(c, entry, &b.cmd))) {
 		client_pause(c);
 		return 0;
 	}

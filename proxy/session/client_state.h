@@ -139,6 +139,15 @@ static inline void client_count_request(const struct client_conn *c, const struc
 	if (info->access == OP_WRITE) metric_add(&slot->m[POOL_writes], 1);
 }
 
+static inline void client_mark_dirty(struct client_conn *c)
+{
+	if (c->flags & (CLIENT_DIRTY | CLIENT_CORKED | CLIENT_DEAD)) return;
+	c->flags |= CLIENT_DIRTY;
+	c->dirty_next = NULL;
+	*c->worker->output.dirty_tail = c;
+	c->worker->output.dirty_tail = &c->dirty_next;
+}
+
 /* The next client to look at; or all once more, as a command of the last one has closed it. */
 static inline struct client_conn *client_or_first(const struct worker *w, struct client_conn *next)
 {

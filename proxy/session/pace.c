@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "proxy/session/replies.h"
-
 enum {
 	SECOND_NS = 1000000000,
 	/* Turns of so long ago can still be used, so that a short burst passes at once. */
@@ -23,7 +21,7 @@ static void on_turn(int fd, short what, void *owner)
 {
 	(void)fd;
 	(void)what;
-	client_look_again(owner);
+	client_mark_dirty(owner);
 }
 
 static uint64_t take_turn_us(struct stats_user *user, uint32_t per_s, uint64_t now_us)
@@ -42,7 +40,7 @@ bool client_is_paced(const struct client_conn *c)
 	return c->pace != NULL && c->pace->turn_us > core_now(&c->worker->core) + EARLY_US;
 }
 
-bool client_pause_until_turn(struct client_conn *c)
+bool client_ask_for_turn(struct client_conn *c)
 {
 	struct pace *pace = c->pace;
 	const uint64_t now_us = core_now(&c->worker->core);
@@ -51,7 +49,6 @@ bool client_pause_until_turn(struct client_conn *c)
 	if (!client_is_paced(c)) return false;
 	if (is_new) client_count_for_user(c, USER_delays, 1);
 	io_timer_set(&pace->timer, pace->turn_us - now_us);
-	client_pause(c);
 	return true;
 }
 
@@ -81,7 +78,7 @@ void client_look_up_user(struct client_conn *c)
 		if (user != NULL && c->pace->user == user)
 			__atomic_store_n(&user->next_turn_ns, 0, __ATOMIC_RELAXED);
 		client_end_pace(c);
-		client_look_again(c);
+		client_mark_dirty(c);
 	}
 	if (per_s == 0 || (c->flags & CLIENT_DEAD)) return;
 	c->pace = xcalloc(1, sizeof(*c->pace));

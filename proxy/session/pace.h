@@ -18,7 +18,7 @@
 void client_look_up_user(struct client_conn *c) __attribute__((cold));
 
 /* For the inline functions below. */
-bool client_pause_until_turn(struct client_conn *c);
+bool client_ask_for_turn(struct client_conn *c);
 void client_spend_turn(struct client_conn *c);
 
 static inline void client_count_for_user(struct client_conn *c, enum user_metric m, uint64_t n)
@@ -28,13 +28,13 @@ static inline void client_count_for_user(struct client_conn *c, enum user_metric
 	if (c->user_slot) metric_add(&c->user_slot->m[m], n);
 }
 
-/* Ask before each request, and before any other wait: a turn is kept until it is used. True: the
- * client was paused, and is looked at again when its turn has come. */
+/* Ask before each request, and before any other wait: a turn is kept until it is used. True: pause
+ * the client. It is looked at again when its turn has come. */
 static inline bool client_awaits_turn(struct client_conn *c)
 {
 	if (!c->session.user) return false;
 	if (c->known_user != c->session.user) client_look_up_user(c);
-	return c->pace && client_pause_until_turn(c);
+	return c->pace && client_ask_for_turn(c);
 }
 
 /* The request begins, which uses its turn, and is counted. */

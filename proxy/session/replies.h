@@ -60,15 +60,6 @@ bool client_is_at_input_max(const struct client_conn *c);
 void client_inspect(struct client_conn *c, const struct route *entry, struct request *req)
     __attribute__((cold));
 
-static inline void client_mark_dirty(struct client_conn *c)
-{
-	if (c->flags & (CLIENT_DIRTY | CLIENT_CORKED | CLIENT_DEAD)) return;
-	c->flags |= CLIENT_DIRTY;
-	c->dirty_next = NULL;
-	*c->worker->output.dirty_tail = c;
-	c->worker->output.dirty_tail = &c->dirty_next;
-}
-
 static inline void client_push(struct client_conn *c, struct request *req)
 {
 	if (c->last) {

@@ -273,7 +273,10 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
-	if (r == PARSE_OK && client_awaits_turn(c)) return 0;
+	if (r == PARSE_OK && client_awaits_turn(c)) {
+		client_pause(c);
+		return 0;
+	}
 	if (r == PARSE_OK && (cmd.info->route == OP_LOCAL || cmd.info->route == OP_ALL) &&
 	    (way->codec->protocol == PROTOCOL_REDIS
 		 ? client_local_must_wait(c, &cmd)

@@ -10,7 +10,7 @@
 #include "common/proto/redis/codec_resp_types.h"
 #include "common/proto/redis/redis_replies.h"
 
-#define TEST_KEY SLICE(RESP_OWN_PREFIX "test:restore")
+#define TEST_KEY SLICE(REDIS_TEST_PREFIX "restore")
 
 struct target target_open(struct calls *calls, struct ctl *c, const struct pool_view *v)
 {

@@ -480,7 +480,7 @@ static json_t *setting_to_json(const struct setting *s, const void *object)
 
 static bool is_left_out(const struct setting *s, const json_t *value)
 {
-	if (!s->late || s->def == NULL) return false;
+	if (!s->late) return false;
 	if (json_is_boolean(value)) return json_is_true(value) == (strcmp(s->def, "true") == 0);
 	if (json_is_string(value)) return strcmp(json_string_value(value), s->def) == 0;
 	return json_is_integer(value) && json_integer_value(value) == strtoll(s->def, NULL, 10);
