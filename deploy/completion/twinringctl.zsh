@@ -27,6 +27,8 @@ typeset -ga _twinringctl_names=(
 	'replica ready:say whether one instance of a Redis server is ready'
 	'replica protected:say whether replicas protect a server'
 	'promote:make a replica the primary of its server'
+	'backup:save a snapshot of each shard of a storage pool'
+	'restore:fill an empty pool, or one empty database, from a backup'
 	'sentinel check:check that each master of these Sentinels has a pool'
 	'sentinel close:close the connections that bypass the proxies'
 	'sentinel release:stop promoting, so that Sentinel can take over'
@@ -200,6 +202,16 @@ _twinringctl_command() {
 	'-w[wait until the new primary takes writes, for a minute at most]'
 	'--if-primary=[do nothing unless this instance is the primary; use before restarting it]:HOST\:PORT:'
 	'--lose-writes[promote even if acknowledged writes may be lost]'
+	'--dry-run[write nothing]'
+	) ;;
+	('backup') kind=pool options=(
+	) ;;
+	('restore') kind=file options=(
+	'--database=[restore only this database of the backup]:N:'
+	'--into=[restore that database, or database 0, under this number]:N:'
+	'--server=[the program that reads the snapshots; default: redis-server]:COMMAND:'
+	'--verify[only read every key of DIR; needs no POOL and no source]'
+	'--abandon[end an interrupted restore of POOL; needs no DIR]'
 	'--dry-run[write nothing]'
 	) ;;
 	('sentinel check') kind=pool options=(
