@@ -7,7 +7,7 @@ enum {
 	UNCONFIRMED_MAX = 32 << 20, /* a primary drops a replica that falls far behind */
 };
 
-struct key_copy {
+struct database_copy {
 	struct calls *calls;
 	struct store_link *reader;
 	struct target *target;
@@ -19,13 +19,13 @@ struct key_copy {
 };
 
 struct copied_key {
-	struct key_copy *copy;
+	struct database_copy *copy;
 	struct slice name;
 	int64_t deadline_ms; /* Unix time; 0 or less: none */
 	struct store_link *owner;
 };
 
-static void ask(struct key_copy *k, struct store_link *l, server_answer_fn fn, void *ctx,
+static void ask(struct database_copy *k, struct store_link *l, server_answer_fn fn, void *ctx,
 		const struct slice *words, size_t count)
 {
 	scratch_clear(&k->request);
@@ -58,7 +58,7 @@ static void on_deadline(void *ctx, const struct server_answer *a)
 static void on_dump(void *ctx, const struct server_answer *a)
 {
 	struct copied_key *key = ctx;
-	struct key_copy *k = key->copy;
+	struct database_copy *k = key->copy;
 	char deadline[24] = "0";
 	if (!link_got(k->reader, a) || resp_is_nil(a->bytes)) return;
 	k->found_keys++;
@@ -78,11 +78,11 @@ static void on_dump(void *ctx, const struct server_answer *a)
 
 static void on_page(void *ctx, const struct server_answer *a)
 {
-	struct key_copy *k = ctx;
+	struct database_copy *k = ctx;
 	if (link_got(k->reader, a)) scratch_puts(&k->next_page, a->bytes);
 }
 
-static void ask_page(struct key_copy *k, uint64_t cursor)
+static void ask_page(struct database_copy *k, uint64_t cursor)
 {
 	char text[24];
 	snprintf(text, sizeof(text), "%llu", (unsigned long long)cursor);
@@ -92,14 +92,14 @@ static void ask_page(struct key_copy *k, uint64_t cursor)
 
 static void pace_reader(void *ctx)
 {
-	const struct key_copy *k = ctx;
+	const struct database_copy *k = ctx;
 	size_t unsent = 0;
 	array_each (s, k->target->servers) unsent += server_conn_unsent(s->link->conn);
 	server_conn_hold(k->reader->conn, unsent > UNSENT_MAX);
 }
 
 /* Copies the keys of k->next_page, and gets the page after it, if there is one. */
-static void copy_page(struct key_copy *k)
+static void copy_page(struct database_copy *k)
 {
 	struct arena a = { 0 };
 	struct scratch reply = k->next_page;
@@ -130,7 +130,8 @@ static void copy_page(struct key_copy *k)
 void keys_copy(struct calls *c, struct store_link *reader, const struct info_database *database,
 	       struct target *target, struct key_counts *counts)
 {
-	struct key_copy k = { c, reader, target, counts, .has_deadlines = database->expires > 0 };
+	struct database_copy k = { c, reader, target, counts,
+				   .has_deadlines = database->expires > 0 };
 	call_select(reader, database->number);
 	ask_page(&k, 0);
 	links_wait(&c->links);

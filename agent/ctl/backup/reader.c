@@ -16,12 +16,12 @@ enum { POLL_US = 5000, DATABASES_LEAST = 256, LOG_MAX = 1 << 20, LOG_LINES = 3 }
 
 static const char *const files[] = { "socket", "dump.rdb", "log" };
 
-static const char *path_of(struct calls *c, const struct reader *r, const char *file)
+static const char *path_of(struct calls *c, const struct snapshot_reader *r, const char *file)
 {
 	return arena_printf(&c->arena, "%s/%s", r->folder, file);
 }
 
-static struct texts arguments(struct calls *c, const struct reader *r, const char *program,
+static struct texts arguments(struct calls *c, const struct snapshot_reader *r, const char *program,
 			      const struct saved_shard *shard)
 {
 	struct texts words = { 0 };
@@ -60,7 +60,7 @@ static struct texts arguments(struct calls *c, const struct reader *r, const cha
 	_exit(EXIT_FAILURE);
 }
 
-static void print_end_of_log(struct calls *c, const struct reader *r)
+static void print_end_of_log(struct calls *c, const struct snapshot_reader *r)
 {
 	struct scratch log = { 0 };
 	struct texts lines = { 0 };
@@ -73,14 +73,14 @@ static void print_end_of_log(struct calls *c, const struct reader *r)
 		ctl_say("%s", lines.items[i]);
 }
 
-static bool has_ended(struct reader *r)
+static bool has_ended(struct snapshot_reader *r)
 {
 	if (r->pid > 0 && waitpid(r->pid, NULL, WNOHANG) == r->pid) r->pid = 0;
 	return r->pid <= 0;
 }
 
 /* It has a set of its own, since the server may end while it loads. */
-static bool await_loading(struct reader *r, const struct server_peer *peer)
+static bool await_loading(struct snapshot_reader *r, const struct server_peer *peer)
 {
 	bool is_loaded = false;
 	while (!is_loaded && !has_ended(r)) {
@@ -96,7 +96,7 @@ static bool await_loading(struct reader *r, const struct server_peer *peer)
 	return is_loaded;
 }
 
-static bool make_folder(struct calls *c, struct reader *r, const char *snapshot)
+static bool make_folder(struct calls *c, struct snapshot_reader *r, const char *snapshot)
 {
 	char *folder = (char *)arena_printf(&c->arena, "%s/twinring-restore-XXXXXX",
 					    text_or(getenv("TMPDIR"), "/tmp"));
@@ -109,10 +109,10 @@ static bool make_folder(struct calls *c, struct reader *r, const char *snapshot)
 	return is_made;
 }
 
-struct reader reader_start(struct calls *c, const char *program, const char *backup,
-			   const struct saved_shard *shard)
+struct snapshot_reader reader_start(struct calls *c, const char *program, const char *backup,
+				    const struct saved_shard *shard)
 {
-	struct reader r = { 0 };
+	struct snapshot_reader r = { 0 };
 	const char *snapshot = arena_printf(&c->arena, "%s/%s", backup, shard->file);
 	if (calls_failed(c) || !make_folder(c, &r, snapshot)) return r;
 	struct texts words = arguments(c, &r, program, shard);
@@ -142,7 +142,7 @@ struct reader reader_start(struct calls *c, const char *program, const char *bac
 	return r;
 }
 
-void reader_end(struct calls *c, struct reader *r)
+void reader_end(struct calls *c, struct snapshot_reader *r)
 {
 	if (r->link != NULL) link_close(r->link);
 	if (r->pid > 0 && kill(r->pid, SIGKILL) == 0) waitpid(r->pid, NULL, 0);
@@ -151,5 +151,5 @@ void reader_end(struct calls *c, struct reader *r)
 			unlink(path_of(c, r, files[i]));
 		rmdir(r->folder);
 	}
-	*r = (struct reader){ 0 };
+	*r = (struct snapshot_reader){ 0 };
 }

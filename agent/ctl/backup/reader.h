@@ -15,7 +15,7 @@
 #include "agent/ctl/backup/calls.h"
 #include "agent/ctl/backup/manifest.h"
 
-struct reader {
+struct snapshot_reader {
 	struct store_link *link; /* NULL: it has not started */
 	/* Private. */
 	pid_t pid;
@@ -23,8 +23,8 @@ struct reader {
 };
 
 /* `program`: a command line without the options that this module adds. */
-struct reader reader_start(struct calls *c, const char *program, const char *backup,
-			   const struct saved_shard *shard);
-void reader_end(struct calls *c, struct reader *r);
+struct snapshot_reader reader_start(struct calls *c, const char *program, const char *backup,
+				    const struct saved_shard *shard);
+void reader_end(struct calls *c, struct snapshot_reader *r);
 
 #endif

@@ -14,7 +14,7 @@ struct restore {
 	const struct restore_order *order;
 	struct manifest manifest;
 	struct target *target; /* NULL: the backup is only verified */
-	struct reader reader;
+	struct snapshot_reader reader;
 	const char *mark; /* the value of `restoring` */
 	struct key_counts counts;
 };
