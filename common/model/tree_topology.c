@@ -48,6 +48,9 @@ static json_t *tree_pool_json(const struct tree_pool *p, bool in_next)
 	json_int_t epoch = (json_int_t)p->state->ring_epoch, step = pool_state_ring_step(p->state);
 	if (epoch > 0) json_object_set_new(out, "ring_epoch", json_integer(epoch));
 	if (step > 0) json_object_set_new(out, "ring_step", json_integer(step));
+	json_object_del(out, "fenced_database"); /* only the state may set it */
+	if (p->state->fenced_database > 0)
+		json_object_set_new(out, "fenced_database", json_integer(p->state->fenced_database));
 	return out;
 }
 

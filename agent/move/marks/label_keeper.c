@@ -77,6 +77,8 @@ static void make_order(const struct label_keeper_plan *plan, struct label_order 
 	l->step = pool_state_ring_step(plan->state);
 	pool_label_ring(plan->ring, l->ring);
 	memcpy(out->in_force, l->ring, sizeof(out->in_force));
+	/* Without a ring, the label stops every proxy that does not know of the fence. */
+	if (plan->state->fenced_database > 0) l->ring[0] = '\0';
 }
 
 static void keeper_begin(struct label_keeper *k, const struct label_keeper_plan *plan)

@@ -25,6 +25,12 @@ void label_ring(const struct pool_spec *pool, const struct ring *ring,
 			       pool->redis_db, pool->cut.tag);
 		sum += XXH3_64bits(text.p, text.n);
 	}
+	/* A proxy that does not know that a database has left would still use the server's. */
+	for (uint32_t i = 0; pool_is_single(pool) && i < pool->database_count; i++) {
+		scratch_clear(&text);
+		scratch_printf(&text, "%u\n%s", pool->databases[i].number, pool->databases[i].pool);
+		sum += XXH3_64bits(text.p, text.n);
+	}
 	scratch_fini(&text);
 	snprintf(out, LABEL_RING_CHARS + 1, "%016llx", (unsigned long long)sum);
 }

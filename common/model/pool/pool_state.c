@@ -108,6 +108,8 @@ static const struct setting memory_items[] = {
 	{ .key = "unswept_by_returns", .type = SETTING_BOOL, FIELD(unswept_by_returns), .def = "false",
 	  .late = true },
 	{ .key = "replicas", .type = SETTING_BOOL, FIELD(replicas), .def = "false", .late = true },
+	{ .key = "fenced_database", .type = SETTING_U32, FIELD(fenced_database), .max = NUMBER_MAX,
+	  .def = "0", .late = true },
 };
 #undef FIELD
 

@@ -73,6 +73,8 @@ struct pool_state {
 	bool unswept_by_returns;
 	/* Since format 4. */
 	bool replicas; /* one of its rings has settings for replicas */
+	/* Since format 8. */
+	uint32_t fenced_database; /* no proxy may use it, as it is being split off; 0: none */
 };
 
 /* ERR_INVALID with a JSON path in *where_out (may be NULL) for anything that is not a whole state

@@ -11,6 +11,13 @@ struct single_rule {
 	const char *why;
 };
 
+static bool has_prefix(const struct pool_spec *p)
+{
+	for (uint32_t i = 0; i < p->database_count; i++)
+		if (p->databases[i].prefix != NULL) return true;
+	return false;
+}
+
 void pool_check_single(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	const struct single_rule rules[] = {
@@ -28,8 +35,8 @@ void pool_check_single(const struct pool_spec *p, const struct node *at, struct 
 		  "no other pool can take its keys; remove 'failover'" },
 		{ "local_cache", p->local_cache.memory_bytes > 0,
 		  "a local cache knows only one database; remove 'local_cache'" },
-		{ "databases", p->database_count > 0,
-		  "clients select the server's own databases; remove 'databases'" },
+		{ "databases", has_prefix(p),
+		  "clients select the server's own databases, so 'databases' can only name pools" },
 		{ "redis_db", p->redis_db != 0,
 		  "clients select the server's own databases; remove 'redis_db'" },
 		{ "rack", p->rack != NULL || p->site != NULL,

@@ -156,6 +156,14 @@ static inline const struct redis_users *pool_users(const struct pool_spec *p)
 	return p->protocol == PROTOCOL_REDIS ? &p->users : &p->sasl_users;
 }
 
+/* The entry of `databases` with this number, or NULL. */
+static inline const struct database_spec *pool_database(const struct pool_spec *p, uint64_t number)
+{
+	for (uint32_t i = 0; i < p->database_count; i++)
+		if (p->databases[i].number == number) return &p->databases[i];
+	return NULL;
+}
+
 /* The pool has one server, and its clients see that Redis with all its databases. */
 static inline bool pool_is_single(const struct pool_spec *p)
 {

@@ -272,7 +272,7 @@ void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 	if (at != NULL && at->kind == NODE_MAP) pool_check_tls(p, node_get(at, "tls"), r);
 	if (pool_is_cluster(p)) pool_finish_cluster(p, at, r);
 	if (pool_is_single(p)) pool_check_single(p, at, r);
-	else if (p->on_error == ON_ERROR_CLOSE)
+	else if (p->on_error == ON_ERROR_CLOSE && p->split_from == NULL)
 		report_error(r, at, AT_KEY,
 			     "pool '%.60s': 'on_error: close' needs 'distribution: single'",
 			     p->name);
