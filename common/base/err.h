@@ -65,6 +65,7 @@
 	X(ERR_SLOT_UNSERVED,  "no node of the Cluster serves the slot of these keys") \
 	X(ERR_CLUSTER_DOWN,   "the Cluster is down")                             \
 	X(ERR_SLOTS_UNKNOWN,  "no seed has reported the Cluster's slots; see the proxy's log") \
+	X(ERR_SPLITTING,      "the database is moving to a pool of its own")     \
 	X(ERR_NO_COPY,        "no replica has confirmed earlier writes")         \
 	X(ERR_NO_REPLICAS,    "no replica is in sync, so the primary refuses writes") \
 	/* a pool with replicas: err_is_unconfirmed() */                         \

@@ -101,7 +101,7 @@ static void proxy_note_no_pool(struct proxy *p)
 	char text[sizeof(p->no_pool)] = "";
 	size_t n = 0;
 	const struct snapshot *s = p->snapshot;
-	for (uint32_t i = 0; i < s->entry_count && n < sizeof(text); i++) {
+	for (uint32_t i = 0; i < s->entry_count && i < LISTENERS_MAX && n < sizeof(text); i++) {
 		const struct listener *l = p->listeners.by_number[i];
 		if (!l || !listener_is_first(l)) continue;
 		const char *why =

@@ -304,13 +304,25 @@ static void put_section(struct scratch *out, struct slice own, struct slice thei
 	}
 }
 
+static bool lists_all_databases(const struct local_told *t)
+{
+	return t->has_databases && pool_is_single(t->pool);
+}
+
 static void put_keyspace(struct scratch *out, struct slice theirs, const struct local_told *t)
 {
 	const struct slice keys = redis_info_field(theirs, SLICE("db0"));
 	struct info_line f;
-	if (t->has_databases)
-		while (redis_info_next(&theirs, &f)) put_field(out, f.name, f.value);
-	else if (keys.p) scratch_printf(out, "db%u:%.*s\r\n", t->database, (int)keys.n, keys.p);
+	if (!lists_all_databases(t)) {
+		if (keys.p) scratch_printf(out, "db%u:%.*s\r\n", t->database, (int)keys.n, keys.p);
+		return;
+	}
+	while (redis_info_next(&theirs, &f)) {
+		uint64_t number = 0;
+		/* The server may still have the old copy of a database that was split off. */
+		if (!slice_number_after(f.name, "db", &number) || !pool_database(t->pool, number))
+			put_field(out, f.name, f.value);
+	}
 }
 
 void info_complete(const struct local_told *t, struct slice sums, bool has_keyspace,
@@ -375,7 +387,7 @@ static bool is_ours(struct slice name, const struct local_told *t)
 {
 	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
 		if (resp_is(resp_text(name), parameters[i].name))
-			return !t->has_databases || is_own(&parameters[i], t->pool);
+			return !t->has_databases || strcmp(parameters[i].name, "databases") != 0;
 	return false;
 }
 
@@ -409,7 +421,8 @@ void local_redis_complete(const struct local_told *t, struct scratch *out)
 {
 	if (t->info->local == LOCAL_INFO) {
 		struct scratch sums = { 0 };
-		info_sums_put(t->replies, t->has_databases ? INFO_ALL_DATABASES : t->pool->redis_db,
+		info_sums_put(t->replies,
+			      lists_all_databases(t) ? INFO_ALL_DATABASES : t->pool->redis_db,
 			      &sums);
 		info_complete(t, scratch_slice(&sums), true, out);
 		scratch_fini(&sums);

@@ -247,6 +247,10 @@ static void keys_begin_again(struct request *req)
 		client_end_walk(req, &(struct answer){ .err = ERR_NO_POOL });
 		return;
 	}
+	if (req->via.database != c->session.server_database) {
+		client_end_walk(req, &(struct answer){ .err = ERR_SPLITTING });
+		return;
+	}
 	entry = leaves_entry(entry, req->info);
 	req->pool = entry->pool;
 	req->view = c->worker->core.view;

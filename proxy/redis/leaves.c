@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/resp_commands.h"
+#include "proxy/core/split_pools.h"
 #include "proxy/routes/handle.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi_all.h"
@@ -42,7 +43,7 @@ bool leaf_is_up(const struct route *leaf, const struct snapshot_view *view)
 
 bool leaf_makes_wait(const struct route *leaf, const struct snapshot_view *view)
 {
-	return leaf != leaf->pool->root && pool_is_single(leaf->pool->spec) &&
+	return leaf != leaf->pool->root && pool_is_like_single(leaf->pool->spec) &&
 	       dest_can_fail_over(view->dests[leaf->leaf]);
 }
 

@@ -30,4 +30,16 @@ static inline bool client_has_databases(const struct client_conn *c)
 	return entry_has_databases(worker_entry(c->worker, c->home));
 }
 
+/* The same, but false while SELECT has switched the client to another pool. */
+static inline bool client_uses_databases(const struct client_conn *c)
+{
+	return c->listener == c->home && client_has_databases(c);
+}
+
+/* True if SELECT has switched the client to a pool that was split off the pool of its listener. */
+static inline bool client_is_in_split_pool(const struct client_conn *c)
+{
+	return c->listener >= LISTENERS_MAX;
+}
+
 #endif

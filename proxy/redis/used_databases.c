@@ -33,6 +33,22 @@ bool command_stays_in(const struct command *cmd, const struct session *s,
 	return !uses_own || database_set_has(allowed, s->database);
 }
 
+bool command_uses_database(const struct command *cmd, const struct session *s, uint64_t number)
+{
+	const struct database_set others = {
+		.is_confined = true, .lists_others = true, .count = 1, .numbers = &number
+	};
+	return !command_stays_in(cmd, s, &others);
+}
+
+bool command_names_database(const struct command *cmd)
+{
+	const uint16_t id = cmd->info->id;
+	for (uint32_t i = 3; id == RESP_COPY && i + 1 < cmd->argc; i++)
+		if (resp_is(cmd->argv[i], "db")) return true;
+	return id == RESP_SELECT || id == RESP_MOVE || id == RESP_FLUSHALL;
+}
+
 /* The set borrows *closed_out. */
 static struct database_set open_databases(const struct pool_spec *pool, uint64_t *closed_out)
 {

@@ -619,6 +619,25 @@ static void try_on_answer(struct frame *f, struct request *try, const struct ans
 	}
 }
 
+struct held_view {
+	struct request_state base;
+	struct snapshot_view *view;
+};
+
+static void held_view_fini(struct request_state *state)
+{
+	view_unref(((struct held_view *)state)->view);
+}
+
+/* A try that has timed out may run after its request has ended. Until then, the proxy must not
+ * acknowledge a newer topology, which may have fenced the try's database. */
+static void try_hold_view(struct request *try, struct snapshot_view *view)
+{
+	struct held_view *held = request_new_state(try, sizeof(*held), held_view_fini);
+	held->view = view;
+	view->refs++;
+}
+
 /* Create a try or a PING for q->dest, on behalf of `e`. */
 static struct request *child_new(const struct retry_entry *e, const struct op_info *info,
 				 struct frame bottom, struct lane_choice via)
@@ -660,6 +679,8 @@ static void entry_send(struct retry_entry *e, struct lane_choice via)
 	struct retry_queue *q = e->queue;
 	const struct frame bottom = { .reply = try_on_answer, .owner = e };
 	struct request *try = child_new(e, e->req->info, bottom, via);
+	if (try->view != e->req->view && pool_is_single(q->dest->pool->spec))
+		try_hold_view(try, e->req->view);
 	entry_begin_try(e, try);
 	q->policy->prepare(e, try);
 	dest_send_direct(q->dest, try);

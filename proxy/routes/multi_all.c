@@ -8,6 +8,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/core/split_pools.h"
 #include "proxy/shared/scripts.h"
 
 /* --- what a command does ------------------------------------------------------------------- */
@@ -435,7 +436,7 @@ bool all_put_known_scripts(const struct core *core, const struct server_pool *po
 			   const struct request *req, struct scratch *out)
 {
 	struct resp_cursor words;
-	if (!pool_is_single(pool->spec) || !pool->has_replicas ||
+	if (!pool_is_like_single(pool->spec) || !pool->has_replicas ||
 	    req->info->id != RESP_SCRIPT_EXISTS || !resp_enter(req->head, &words))
 		return false;
 	resp_put_head(out, '*', words.left);

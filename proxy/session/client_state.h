@@ -68,17 +68,25 @@ struct client_conn {
 	struct user_slot *user_slot; /* or NULL */
 	struct pace *pace;	     /* NULL: the user has no rate */
 	uint32_t id;
-	uint32_t since_s;      /* monotonic: when it connected                      */
-	uint32_t skip;	       /* bytes of a refused request's body still to come    */
-	uint32_t active_s;     /* monotonic: when it last sent or took bytes         */
-	uint32_t in_flight;    /* requests not answered yet                         */
-	uint32_t cork_us;      /* CORKED: low bits of the time until when            */
-	uint32_t no_wait_s;    /* monotonic: until then, a blocking command closes it */
-	uint16_t listener;     /* whose pool gets its requests; SELECT may change it */
-	uint16_t home;	       /* the listener that it came by                       */
-	uint8_t flags;	       /* enum client_flag */
-	uint8_t reply_bits;    /* we expect replies of up to 2^this bytes */
-	uint8_t holds;	       /* enum client_hold */
+	uint32_t since_s;   /* monotonic: when it connected                      */
+	uint32_t skip;	    /* bytes of a refused request's body still to come    */
+	uint32_t active_s;  /* monotonic: when it last sent or took bytes         */
+	uint32_t in_flight; /* requests not answered yet                         */
+	uint32_t cork_us;   /* CORKED: low bits of the time until when            */
+	uint32_t no_wait_s; /* monotonic: until then, a blocking command closes it */
+	uint32_t
+	    fence_until_ms; /* low bits of the time until which it waits for a database; or 0 */
+	uint16_t listener;  /* whose pool gets its requests; SELECT may change it */
+	uint16_t home;	    /* the listener that it came by                       */
+	uint8_t flags;	    /* enum client_flag */
+	uint8_t reply_bits; /* we expect replies of up to 2^this bytes */
+	union {
+		struct {
+			uint8_t holds;	  /* enum client_hold */
+			bool meets_fence; /* redis/clients/database_fence.h */
+		};
+		uint16_t any_hold; /* each request tests both at once */
+	};
 	bool traced : 1;       /* some of its requests are: REQ_TRACED  */
 	bool reads_much : 1;   /* it sends more than INBUF_HEAD at once: use full reads */
 	bool is_monitor : 1;   /* it has sent MONITOR */

@@ -42,6 +42,7 @@ static uint64_t client_waited_us(const struct client_conn *c)
 static bool client_end_matters(const struct client_conn *c)
 {
 	const struct snapshot_view *view = c->worker->core.view;
+	if (c->fence_until_ms != 0) return !c->has_left;
 	if (!view || !view->has_waits || c->has_left || (!c->last && !(c->flags & CLIENT_PAUSED)))
 		return false;
 	const struct route *entry = worker_entry(c->worker, c->listener);
@@ -618,6 +619,23 @@ void client_pause(struct client_conn *c)
 	/* Its end, or the rest of its pipeline, may have been told already. */
 	if (c->waiter || (c->flags & CLIENT_BLOCKED) || client_end_matters(c))
 		io_watch_again(&c->watch);
+}
+
+void client_unread(struct client_conn *c, struct slice request)
+{
+	const size_t later = c->in ? c->in->len : 0;
+	struct buf *in = buf_get(&c->worker->core.bufs, request.n + later);
+	memcpy(in->data, request.p, request.n);
+	if (c->in) {
+		memcpy(in->data + request.n, c->in->data, later);
+		buf_unref(c->in);
+	}
+	in->len = (uint32_t)(request.n + later);
+	memset(in->note, 0, sizeof(in->note));
+	in->since_s = client_now_s(c);
+	c->in = in;
+	client_pause(c);
+	client_mark_dirty(c);
 }
 
 void client_enter(struct client_conn *c, uint16_t listener)

@@ -37,6 +37,9 @@ size_t client_chunk(const struct outq *q);
 
 /* Its requests go to the pool of this listener from now on. */
 void client_enter(struct client_conn *c, uint16_t listener);
+/* Puts a request back in front of the client's input, so that it begins again. Not for a client
+ * whose input is being parsed. */
+void client_unread(struct client_conn *c, struct slice request);
 /* Read no more requests, until the end of a turn finds that the client may go on. */
 void client_pause(struct client_conn *c);
 /* Take no more requests, and close when all is answered. */

@@ -51,6 +51,7 @@ struct session {
 			uint8_t muted;		/* enum muted */
 			bool is_read_only : 1;	/* its listener has `read_only` */
 			bool meets_restore : 1; /* some pool has `restoring` */
+			bool meets_split : 1; /* its pool has fenced a database, or split one off */
 		};
 		uint32_t any_state; /* each request tests all at once */
 	};

@@ -75,6 +75,8 @@ struct client_hooks {
 	/* Answers a command of the proxy itself, which was part of a transaction. */
 	void (*answer_local)(struct client_conn *c, const struct route *entry,
 			     const struct command *cmd);
+	/* A SELECT in a transaction has run. Returns NULL, or why the client cannot follow. */
+	const char *(*select)(struct client_conn *c, int64_t number);
 	/* A write of a client with `tracking` has got an error. */
 	void (*on_failed_write)(struct client_conn *c);
 	/* CMD_ECHOES: prepares the miss that stands for a failure of this request. */
@@ -161,17 +163,18 @@ struct worker {
 	struct worker_own_store own_store;
 	struct io_timer second;
 	struct io_timer hello_timer; /* redis/hello.c: runs while a HELLO waits for a server */
+	struct io_timer fence_timer; /* redis/clients/database_fence.c: runs while clients wait */
 	uint32_t client_count;	     /* atomic: main reads it to choose a worker */
 	uint32_t next_client_id;
-	uint32_t entry_clients[LISTENERS_MAX];	/* this worker's, by listener */
-	struct pool_slot *slots[LISTENERS_MAX]; /* metrics of the listener's pool; NULL: none */
+	uint32_t entry_clients[ENTRIES_MAX];  /* this worker's, by listener */
+	struct pool_slot *slots[ENTRIES_MAX]; /* metrics of the listener's pool; NULL: none */
 	/* The largest replies of the last seconds had up to 2^this bytes; 0: they were small. New
 	 * clients begin with so few requests at a time that others do not wait long behind them. */
-	uint8_t large_bits[LISTENERS_MAX];
+	uint8_t large_bits[ENTRIES_MAX];
 	/* How clients of a listener speak, also when it leads nowhere any more. */
-	const struct codec *codecs[LISTENERS_MAX];
-	struct codec_limits limits[LISTENERS_MAX]; /* the pool's, and meta_find_out()'s */
-	bool meta_waits;			   /* clients are paused until servers answer */
+	const struct codec *codecs[ENTRIES_MAX];
+	struct codec_limits limits[ENTRIES_MAX]; /* the pool's, and meta_find_out()'s */
+	bool meta_waits;			 /* clients are paused until servers answer */
 	uint64_t adopted_serial;  /* atomic: the snapshot that new requests are routed by */
 	uint32_t squeeze_after_s; /* then it frees all spare buffers; 0: not due */
 	uint32_t wrong_passwords; /* of late: guesses.c */

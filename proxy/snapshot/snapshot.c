@@ -335,11 +335,12 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	s->limits.site = in->proxy->site ? xstrdup(in->proxy->site) : NULL;
 	s->limits.stats = s->limits.metrics = (struct listen_spec){ 0 };
 	s->entry_count = in->listener_count;
-	s->entries = calloc(in->listener_count + 1, sizeof(*s->entries));
-	s->named_pools = xcalloc(in->listener_count + 1, sizeof(*s->named_pools));
-	s->roles = xcalloc(in->listener_count + 1, sizeof(*s->roles));
-	s->no_pool = calloc(in->listener_count + 1, sizeof(*s->no_pool));
-	s->trees = calloc(in->listener_count + 1, sizeof(*s->trees));
+	const uint32_t room = split_entries_room(t, in->listener_count);
+	s->entries = calloc(room + 1, sizeof(*s->entries));
+	s->named_pools = xcalloc(room + 1, sizeof(*s->named_pools));
+	s->roles = xcalloc(room + 1, sizeof(*s->roles));
+	s->no_pool = calloc(room + 1, sizeof(*s->no_pool));
+	s->trees = calloc(room + 1, sizeof(*s->trees));
 	if (!s->pools || !s->entries || !s->no_pool || !s->trees) abort();
 	enum err e = snapshot_build_pools(s, in, where_out);
 	if (e != ERR_NONE) {
@@ -349,6 +350,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	snapshot_list_pools(s);
 	snapshot_build_entries(s, in);
 	snapshot_build_roles(s, in);
+	split_entries_add(s, in->before);
 	snapshot_build_side_routes(s, in);
 	*snapshot_out = s;
 	return ERR_NONE;

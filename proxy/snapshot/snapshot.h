@@ -14,6 +14,7 @@
 #define TWINRING_PROXY_SNAPSHOT_SNAPSHOT_H
 
 #include "proxy/snapshot/built_pool.h"
+#include "proxy/snapshot/split_entries.h"
 
 /* What a Redis listener poses as. */
 struct listener_role {
@@ -42,7 +43,7 @@ struct snapshot {
 	const struct route **named_pools; /* of each listener with `pool`, also if it refuses all */
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	struct listener_role *roles; /* of each listener */
-	uint32_t entry_count;
+	uint32_t entry_count;	     /* from LISTENERS_MAX on, they are those of split_entries.h */
 	/* Where the side routes of the dialect enter, and their trees; NULL: nowhere. */
 	const struct route *side_entries[SIDE_ROUTE_MAX];
 	struct route *side_trees[SIDE_ROUTE_MAX];

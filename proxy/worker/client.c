@@ -28,9 +28,11 @@
 #include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/key_tags.h"
 #include "proxy/redis/learning.h"
+#include "proxy/redis/clients/database_fence.h"
 #include "proxy/redis/clients/monitor.h"
 #include "proxy/redis/transaction/own_lanes.h"
 #include "proxy/redis/clients/pause.h"
+#include "proxy/redis/clients/select.h"
 #include "proxy/redis/prefix.h"
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/transaction/queued.h"
@@ -201,6 +203,14 @@ static bool changes_lane(const struct client_conn *c, const struct command *cmd)
 	       slice_eq(cmd->argv[1], c->session.resp == 3 ? SLICE("2") : SLICE("3"));
 }
 
+/* In a split pool, PUBLISH goes to the old pool. It must not overtake the write that it announces.
+ * If the client's last request is a PUBLISH, that one has waited already. */
+static bool publishes_ahead(const struct client_conn *c, const struct command *cmd)
+{
+	return cmd->info->local == LOCAL_PUBLISH && client_is_in_split_pool(c) &&
+	       c->last->info->local != LOCAL_PUBLISH;
+}
+
 /* For a Redis command that the proxy carries out itself, or sends to all servers. */
 static __attribute__((noinline)) bool client_local_must_wait(struct client_conn *c,
 							     const struct command *cmd)
@@ -211,7 +221,7 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	if ((flags & RESP_AFTER_FLOWS) && c->in_flight > 0 &&
 	    flow_holds_client(&c->worker->core, c->id))
 		return true;
-	if (c->in_flight > 0 && changes_lane(c, cmd)) return true;
+	if (c->in_flight > 0 && (changes_lane(c, cmd) || publishes_ahead(c, cmd))) return true;
 	/* It would overtake a write that the gutter or a route sends later. */
 	if (c->in_flight > 0 && resp_is_broadcast(cmd->info)) return true;
 	if ((flags & RESP_AFTER_SLOTS) && client_reaches_cluster(c)) {
@@ -234,7 +244,7 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	return cmd->info->id == RESP_WATCH && watch_fetch_must_wait(c, cmd);
 }
 
-/* For a client with a hold or with tracking. `later` begins with the command. */
+/* For a client with a hold, a fence or tracking. `later` begins with the command. */
 static __attribute__((cold, noinline)) bool client_command_must_wait(struct client_conn *c,
 								     const struct route *entry,
 								     const struct command *cmd,
@@ -243,6 +253,8 @@ static __attribute__((cold, noinline)) bool client_command_must_wait(struct clie
 	later.bytes =
 	    (struct slice){ later.bytes.p + cmd->consumed, later.bytes.n - cmd->consumed };
 	if ((c->holds & HOLD_WRITES) && client_pause_stops(cmd)) return true;
+	if (c->meets_fence && database_fence_must_wait(c, cmd, later.bytes.n == 0 && !c->ahead))
+		return true;
 	return c->tracking && tracked_command_must_wait(c, entry, cmd, later);
 }
 
@@ -284,7 +296,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
-	if (r == PARSE_OK && (c->holds || c->tracking) &&
+	if (r == PARSE_OK && (c->any_hold || c->tracking) &&
 	    client_command_must_wait(
 		c, way->entry, &cmd,
 		(struct later_input){ way->codec, way->limits, { data, n } })) {
@@ -676,6 +688,7 @@ static void client_end_commands(struct client_conn *c)
 const struct client_hooks client_hooks = { .end_wait = client_end_wait,
 					   .end_commands = client_end_commands,
 					   .answer_local = client_answer_local,
+					   .select = client_select,
 					   .on_failed_write = tracking_on_failed_write,
 					   .keep_miss = client_keep_miss };
 
@@ -690,6 +703,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	c->session.resp = 2;
 	c->session.is_read_only = worker_role(w, listener).is_read_only;
 	client_follow_restore(c);
+	database_fence_follow(c);
 	c->reply_bits = FIRST_BITS;
 	if (w->large_bits[listener] > FIRST_BITS) c->reply_bits = w->large_bits[listener];
 	const struct route *entry = worker_entry(w, listener);

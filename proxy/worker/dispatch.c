@@ -4,7 +4,9 @@
 #include "proxy/memcached/local.h"
 #include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/catalogs.h"
+#include "proxy/redis/clients/across_pools.h"
 #include "proxy/redis/clients/client_commands.h"
+#include "proxy/redis/clients/database_fence.h"
 #include "proxy/redis/clients/monitor.h"
 #include "proxy/redis/clients/select.h"
 #include "proxy/redis/hello.h"
@@ -69,6 +71,8 @@ bool client_answer_in_state(struct client_conn *c, const struct route *entry,
 		client_say(c, cmd->info, slice_of(refusal));
 		return true;
 	}
+	if (c->meets_fence && database_fence_refuses(c, entry, cmd)) return true;
+	if (s->meets_split && across_pools_refuses(c, entry, cmd)) return true;
 	if (!s->in_transaction) return client_answer_prefixed(c, entry, cmd);
 	if (cmd->info->id == RESP_QUIT || cmd->info->id == RESP_RESET) {
 		client_end_transaction(c);
@@ -106,7 +110,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	case LOCAL_SUBSCRIBE:
 	case LOCAL_PUBLISH: answer_channels(c, cmd); return;
 	case LOCAL_SCRIPT_KILL: client_kill_script(c, entry, cmd); return;
-	case LOCAL_SELECT: answer_select(c, entry, cmd); return;
+	case LOCAL_SELECT: answer_select(c, cmd); return;
 	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
 	case LOCAL_MONITOR: client_begin_monitor(c, cmd); return;
 	case LOCAL_CLIENT_CACHING:

@@ -4,6 +4,7 @@
 #include "common/base/log.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/clients/database_fence.h"
 #include "proxy/redis/clients/select.h"
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/tracking/tracking.h"
@@ -55,10 +56,7 @@ static void client_leave(struct client_conn *c)
 	/* In front of what it waits for, or messages would have to wait as well. Some that it has
 	 * brought from an older process may still be unread. */
 	c->session.silent += client_put_subscriptions(c, &bytes);
-	if (c->waiter) {
-		if (c->session.muted & MUTED_NOW) c->session.muted |= MUTED_NEXT;
-		client_stop_waiting(c, &bytes);
-	}
+	if (c->waiter) client_stop_waiting(c, &bytes);
 	if (c->in) scratch_put(&bytes, c->in->data, c->in->len);
 	while (c->ahead) {
 		struct buf *piece = ahead_take(&c->worker->core, &c->ahead, NULL, 0);
@@ -107,6 +105,7 @@ void client_arrive(struct worker *w, struct moved_client *m)
 	c->session.user = NULL;
 	client_follow_role(c);
 	client_follow_restore(c);
+	database_fence_follow(c);
 	replica_readers_record_write(&w->core, c->id); /* it may have written a moment ago */
 	bool good = !m->user || client_stay_user(c, slice_of(m->user));
 	if (!m->user) client_stay_nobody(c);

@@ -36,7 +36,7 @@ bool client_is_overdue(struct client_conn *c, uint32_t now_s)
 	const struct proxy_spec *limits = worker_limits(c->worker);
 	uint64_t quiet_ms = now_s > c->active_s ? (now_s - c->active_s) * 1000ull : 0;
 	uint32_t partial = limits->client_partial_timeout_ms, idle = limits->client_idle_timeout_ms;
-	bool quiet = !c->last && c->out.bytes == 0 && !client_is_paced(c);
+	bool quiet = !c->last && c->out.bytes == 0 && !client_is_paced(c) && c->fence_until_ms == 0;
 	/* It waits for memory, and holds much of it itself. */
 	bool holds_large_buffer = c->in && quiet && c->in->len > INBUF_LARGE;
 	bool stuck = holds_large_buffer || c->skip > 0 ||

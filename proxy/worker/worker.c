@@ -17,6 +17,7 @@
 #include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/catalogs.h"
 #include "proxy/redis/clients/client_commands.h"
+#include "proxy/redis/clients/database_fence.h"
 #include "proxy/redis/clients/pause.h"
 #include "proxy/redis/clients/monitor.h"
 #include "proxy/redis/hello.h"
@@ -68,7 +69,7 @@ enum {
 static void worker_move_gauges(struct worker *w, const struct snapshot *from,
 			       const struct snapshot *to)
 {
-	for (uint32_t i = 0; i < LISTENERS_MAX; i++) {
+	for (uint32_t i = 0; i < ENTRIES_MAX; i++) {
 		uint32_t n = w->entry_clients[i];
 		if (n == 0) continue;
 		const struct route *a = i < from->entry_count ? from->entries[i] : NULL;
@@ -85,8 +86,8 @@ static void worker_select_again(struct worker *w)
 {
 	struct client_conn *c, *next;
 	LIST_FOREACH_SAFE (c, &w->clients, all, next) {
-		if (c->session.database == 0) continue;
-		if (client_select(c, c->session.database)) client_close(c);
+		if (c->session.database != 0 && !client_select_again(c)) client_close(c);
+		else database_fence_follow(c);
 	}
 }
 
@@ -116,7 +117,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	struct snapshot_view *old = w->core.view;
 	w->core.view = worker_new_view(w, s);
 	if (old) retry_adopt(&w->core, old);
-	for (uint16_t i = 0; i < LISTENERS_MAX; i++) {
+	for (uint16_t i = 0; i < ENTRIES_MAX; i++) {
 		const struct route *entry = worker_entry(w, i);
 		w->slots[i] = entry ? &entry->pool->stats->slots[w->core.index] : NULL;
 	}
@@ -133,7 +134,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		tracking_adopt(w);
 		trackers_adopt(&w->trackers, w->core.view);
 		flows_adopt(&w->core);
-		pubsub_adopt(w);
+		pubsub_adopt(w, old);
 		failover_clients_close(w, old);
 		waits_adopt(w);
 		guards_adopt(w);
@@ -249,7 +250,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	}
 	dests_on_second(&w->core);
 	own_store_probe(w);
-	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
+	for (uint32_t i = 0; i < ENTRIES_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_on_second(&w->core);
 	replica_readers_sweep(&w->core);
@@ -424,6 +425,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	shortage_init(w);
 	own_lanes_init(w);
 	hello_init(w);
+	database_fence_init(w);
 	return w;
 }
 
@@ -435,6 +437,7 @@ void worker_free(struct worker **w)
 	mailbox_fini(&(*w)->mail);
 	io_timer_stop(&(*w)->second);
 	io_timer_stop(&(*w)->hello_timer);
+	io_timer_stop(&(*w)->fence_timer);
 	io_timer_stop(&(*w)->output.cork_timer);
 	shortage_fini(*w);
 	pauses_free(*w);

@@ -676,7 +676,7 @@ static bool may_miss(enum err e)
 {
 	return e != ERR_CROSS_SLOT && e != ERR_REPLY_TOO_LARGE && e != ERR_INVALID &&
 	       e != ERR_MOVING && e != ERR_SLOT_MOVING && e != ERR_FENCED && e != ERR_STALE &&
-	       e != ERR_OLD_RING && !err_is_unconfirmed(e);
+	       e != ERR_OLD_RING && e != ERR_SPLITTING && !err_is_unconfirmed(e);
 }
 
 /* phpredis returns false for -ERR, as it does for a missing key. It throws for any other code, as

@@ -21,15 +21,12 @@ void client_wait(struct client_conn *c, const struct route *entry, const struct 
 
 void client_end_wait(struct client_conn *c)
 {
-	struct waiter *x = c->waiter;
-	if (!x) return;
-	struct request *req = x->req, *before = req; /* it is the newest */
-	while (before->client_next != req) before = before->client_next;
-	before->client_next = req->client_next;
-	c->last = before == req ? NULL : before;
-	c->in_flight--;
-	request_drop(&c->worker->core, req);
-	waiter_end(x);
+	if (c->waiter) waiter_cancel(c->waiter);
+}
+
+void client_move_wait(struct client_conn *c)
+{
+	if (c->waiter) waiter_follow_database(c->waiter);
 }
 
 bool client_unblock(struct client_conn *c, bool with_error)
@@ -72,10 +69,5 @@ bool client_may_stop_waiting(const struct client_conn *c)
 
 void client_stop_waiting(struct client_conn *c, struct scratch *out)
 {
-	const struct waiter *x = c->waiter;
-	uint64_t now = core_now(&c->worker->core), left_us = 0;
-	if (x->until_us) left_us = x->until_us > now + 1000 ? x->until_us - now : 1000;
-	/* It is read again with the prefix of the client's database. */
-	wait_command_put(x->command, left_us, x->req->prefix_bytes, out);
-	client_end_wait(c);
+	waiter_take_back(c->waiter, out);
 }

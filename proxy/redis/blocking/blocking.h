@@ -38,6 +38,9 @@ bool client_unblock(struct client_conn *c, bool with_error);
 /* If the client is waiting, it gets the end of its connection in place of an answer. So does a
  * client that is between two waits, if it begins the next one within about 2 s. */
 void client_disconnect_waiter(struct client_conn *c);
+/* Call it when the client's database was fenced, or has moved. If the client is waiting, its
+ * command begins again, with the remaining timeout. A pop in flight ends first. */
+void client_move_wait(struct client_conn *c);
 /* Call it when the worker has a new version of the configuration (a view), before the old version
  * is freed. */
 void waits_adopt(struct worker *w);

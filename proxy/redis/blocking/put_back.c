@@ -89,6 +89,7 @@ static bool waits_without_limit(const struct put_back *b, const struct request *
 {
 	if (slice_begins(a->bytes, SLICE("-OOM ")) || slice_begins(a->bytes, SLICE("-MISCONF ")))
 		return true;
+	if (a->err == ERR_SPLITTING) return true;
 	return a->err && req->pool->has_replicas && !b->primary_id;
 }
 
@@ -171,6 +172,19 @@ static void put_back_ask_proof(struct put_back *b)
 	else io_timer_set(&b->timer, WRITE_CHECK_US);
 }
 
+/* The pop's database may have been split off `entry` since. While its new pool is missing, the push
+ * fails at `entry` with ERR_SPLITTING, and is tried again. */
+static bool put_back_push(struct put_back *b, const struct route *entry)
+{
+	struct wait_sender by = b->by;
+	const struct database_spec *d = pool_database(entry->pool->spec, by.database);
+	const struct route *split =
+	    d && d->pool ? view_pool_root(by.worker->core.view, d->pool) : NULL;
+	if (split) by.database = 0;
+	return wait_request_send_to(&by, split ? split : entry, &b->q,
+				    (struct frame){ .reply = on_put_back, .owner = b });
+}
+
 static void put_back_send(struct put_back *b)
 {
 	const struct route *entry = b->is_stray ? view_pool_root(b->by.worker->core.view, b->pool)
@@ -178,8 +192,7 @@ static void put_back_send(struct put_back *b)
 	if (entry && b->primary_id && !pool_has_primary(entry->pool, b->primary_id))
 		put_back_lose(b, "its server has another primary");
 	else if (!entry || strcmp(entry->pool->spec->name, b->pool) != 0 ||
-		 !wait_request_send_to(&b->by, entry, &b->q,
-				       (struct frame){ .reply = on_put_back, .owner = b }))
+		 !put_back_push(b, entry))
 		put_back_lose(b, "its pool is gone");
 }
 

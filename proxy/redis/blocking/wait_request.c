@@ -1,5 +1,6 @@
 #include "proxy/redis/blocking/wait_request.h"
 
+#include "proxy/core/split_pools.h"
 #include "proxy/routes/multi.h"
 #include "proxy/shared/owed_pops.h"
 
@@ -60,7 +61,9 @@ bool wait_request_send_to(const struct wait_sender *by, const struct route *entr
 	by->worker->waits.takes++;
 	const char *owing = server_owing_pop(entry->pool, &q->argv[q->first_key], q->popped_count);
 	const enum err late = entry->pool->has_replicas ? ERR_NO_ANSWER : ERR_TIMEOUT;
-	if (owing) request_fail_later(core, req, late, owing);
+	if (pool_closes_database(entry->pool->spec, by->database))
+		request_fail_later(core, req, ERR_SPLITTING, NULL);
+	else if (owing) request_fail_later(core, req, late, owing);
 	else multi_send(core, entry, req, &cmd);
 	return true;
 }

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "proxy/core/departures.h"
+#include "proxy/core/split_pools.h"
 #include "proxy/redis/blocking/put_back.h"
 #include "proxy/redis/prefix.h"
 #include "proxy/session/replies.h"
@@ -24,8 +25,8 @@ struct waiters {
 	uint32_t pending_count;
 	/* For each listener: `blocked` is its number of blocked waiters, and `slots` points to the
 	 * metrics whose gauge POOL_blocked_clients includes that number. */
-	uint32_t blocked[LISTENERS_MAX];
-	struct pool_slot *slots[LISTENERS_MAX];
+	uint32_t blocked[ENTRIES_MAX];
+	struct pool_slot *slots[ENTRIES_MAX];
 };
 
 /* A request for one key of a waiter. It has a reference to the waiter. */
@@ -87,7 +88,7 @@ static void waiter_unref(struct waiter *x)
 	free(x);
 }
 
-void waiter_end(struct waiter *x)
+static void waiter_end(struct waiter *x)
 {
 	for (uint32_t i = 0; i < x->place_count; i++) wait_line_leave(&x->places[i]);
 	waiter_set_pending(x, false);
@@ -99,6 +100,41 @@ void waiter_end(struct waiter *x)
 	x->client->holds &= (uint8_t)~HOLD_BLOCKED;
 	x->client = NULL;
 	waiter_unref(x);
+}
+
+void waiter_cancel(struct waiter *x)
+{
+	struct client_conn *c = x->client;
+	struct request *req = x->req, *before = req; /* it is the newest */
+	while (before->client_next != req) before = before->client_next;
+	before->client_next = req->client_next;
+	c->last = before == req ? NULL : before;
+	c->in_flight--;
+	request_drop(&c->worker->core, req);
+	waiter_end(x);
+}
+
+void waiter_take_back(struct waiter *x, struct scratch *out)
+{
+	struct session *s = &x->client->session;
+	uint64_t now = core_now(&x->sender.worker->core), left_us = 0;
+	if (x->until_us) left_us = x->until_us > now + 1000 ? x->until_us - now : 1000;
+	if (s->muted & MUTED_NOW) s->muted |= MUTED_NEXT;
+	/* It is read again with the prefix of the client's database. */
+	wait_command_put(x->command, left_us, x->req->prefix_bytes, out);
+	waiter_cancel(x);
+}
+
+void waiter_follow_database(struct waiter *x)
+{
+	struct client_conn *c = x->client;
+	struct scratch command = { 0 };
+	if (x->under_way > 0 ||
+	    (x->sender.listener == c->listener && x->sender.database == c->session.server_database))
+		return;
+	waiter_take_back(x, &command);
+	client_unread(c, scratch_slice(&command));
+	scratch_fini(&command);
 }
 
 /* --- answering the client ------------------------------------------------------------------ */
@@ -174,7 +210,7 @@ static bool waiter_is_too_late(const struct waiter *x, const struct request *req
 {
 	if (!x->client || !x->until_us || x->command->kind->form == WAIT_STREAMS ||
 	    core_now(&x->sender.worker->core) <= x->until_us + TOO_LATE_US ||
-	    !pool_is_single(req->pool->spec) || !req->pool->has_replicas)
+	    !pool_is_like_single(req->pool->spec) || !req->pool->has_replicas)
 		return false;
 	const struct dest *d = wait_request_server(req, a);
 	return x->is_at_last_try || d == NULL || d->last_snapshot != NULL ||
@@ -412,6 +448,7 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 		pop_on_element(pop, req, a);
 	}
 	if (x->client && x->disconnects) waiter_disconnect(x);
+	if (x->client) waiter_follow_database(x);
 	if (x->client) waiter_set_pending(x, true);
 	wait_request_drop(x->sender.worker, req);
 	waiter_request_free(pop);
@@ -625,6 +662,7 @@ static void waiter_on_newest(struct frame *f, struct request *req, const struct 
 	else if (has_failed && x->client) waiter_answer(x, req, a);
 	else if (!has_failed && !wait_command_set_id(x->command, r->key, newest_id(a)))
 		x->id_delay = ERR_DESYNC;
+	if (x->client) waiter_follow_database(x);
 	if (x->client && x->under_way == 0) {
 		if (!x->id_delay) waiter_join_lines(x);
 		else if (waiter_time_is_over(x))
@@ -713,7 +751,7 @@ void waiters_adopt(struct worker *w)
 {
 	struct waiters *all = w->waits.waiters;
 	if (!all) return;
-	for (uint32_t i = 0; i < LISTENERS_MAX; i++)
+	for (uint32_t i = 0; i < ENTRIES_MAX; i++)
 		waiters_set_blocked(all, (uint16_t)i, all->blocked[i]);
 	wait_lines_adopt(&all->lines);
 }

@@ -81,8 +81,13 @@ void waiter_give_up(struct waiter *x);
  * a pop in flight returns is put back. Stream entries cannot be put back, so an XREADGROUP in
  * flight ends first. If it returns entries, the client gets them, and stays connected. */
 void waiter_disconnect(struct waiter *x);
-/* Like waiter_tell(), but without an answer. The caller must drop x->req. */
-void waiter_end(struct waiter *x);
+/* Like waiter_tell(), but without an answer. */
+void waiter_cancel(struct waiter *x);
+/* Cancels the wait, and appends its command to `out`, with the remaining timeout. */
+void waiter_take_back(struct waiter *x, struct scratch *out);
+/* If the client's database is no longer where the wait began, and no request is in flight, the
+ * command returns to the client's input. */
+void waiter_follow_database(struct waiter *x);
 
 /* Call it when the worker has a new version of the configuration (a view), before the old version
  * is freed. */

@@ -1,5 +1,7 @@
 #include "proxy/redis/clients/select.h"
 
+#include "proxy/core/split_pools.h"
+#include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/reply.h"
 #include "proxy/redis/server_database.h"
 #include "proxy/redis/transaction/queued.h"
@@ -15,7 +17,8 @@ static bool client_may_enter(const struct client_conn *c, const struct pool_spec
 			     const struct pool_spec *to)
 {
 	const struct redis_user *is = c->session.user;
-	if (!to->auth_password && to->users.count == 0) return true;
+	if (pool_is_split_from(to, from) || (!to->auth_password && to->users.count == 0))
+		return true;
 	if (is) {
 		const struct redis_user *same =
 		    redis_users_find(&to->users, slice_of(redis_user_name(is)));
@@ -25,18 +28,21 @@ static bool client_may_enter(const struct client_conn *c, const struct pool_spec
 	       strcmp(from->auth_password, to->auth_password) == 0;
 }
 
-/* The listener that leads to this pool of Redis; LISTENERS_MAX: there is none. */
-static uint32_t find_listener(const struct snapshot *s, const char *pool)
+/* The entry by which clients of `home` reach this pool of Redis; ENTRIES_MAX: there is none. */
+static uint32_t find_listener(const struct snapshot *s, const struct route *home, const char *pool)
 {
-	uint32_t i = 0;
-	for (; i < s->entry_count; i++) {
+	const uint32_t split = split_entries_find(s, pool);
+	if (split < ENTRIES_MAX &&
+	    pool_is_split_from(s->entries[split]->pool->spec, home->pool->spec))
+		return split;
+	for (uint32_t i = 0; i < s->entry_count && i < LISTENERS_MAX; i++) {
 		const struct route *entry = s->entries[i];
 		if (entry && entry == entry->pool->root &&
 		    entry->pool->codec->protocol == PROTOCOL_REDIS &&
 		    strcmp(entry->pool->spec->name, pool) == 0)
 			return i;
 	}
-	return LISTENERS_MAX;
+	return ENTRIES_MAX;
 }
 
 /* NULL: there is none; or it is 0, which needs none. */
@@ -62,26 +68,44 @@ const char *client_select(struct client_conn *c, int64_t number)
 	if (is_unknown)
 		return "-ERR DB index is out of range; the pool's option 'databases' adds more, "
 		       "and 'distribution: single' gives a pool of one server all that it has\r\n";
-	const uint16_t server_database = is_single ? (uint16_t)number : 0;
-	if (d && d->pool) listener = find_listener(s, d->pool);
-	if (listener == LISTENERS_MAX)
+	/* database_fence.h holds back the commands for a closed database. The client's other
+	 * commands, such as PUBLISH, use the connections of database 0. */
+	const bool is_open = is_single && !pool_closes_database(home->pool->spec, (uint64_t)number);
+	const uint16_t server_database = is_open ? (uint16_t)number : 0;
+	if (d && d->pool && (!is_single || snapshot_pool_route(s, d->pool)))
+		listener = find_listener(s, home, d->pool);
+	if (listener == ENTRIES_MAX)
 		return "-ERR this database is another pool, for which the proxy does not "
 		       "listen\r\n";
-	if (d && d->pool &&
+	if (listener != c->home &&
 	    !client_may_enter(c, home->pool->spec, s->entries[listener]->pool->spec))
 		return "-ERR this database is a pool with another password\r\n";
 	bool stays = listener == c->listener && slice_eq(prefix, client_prefix(c)) &&
 		     server_database == c->session.server_database;
+	/* A split takes the keys of a database along. */
+	const bool has_same_keys =
+	    stays || (is_single && (c->listener == c->home) && c->session.prefix_bytes == 0);
 	/* The configuration has changed: it waits for what is no longer in its database. */
-	if (c->waiter && !stays) return "-ERR this database has become another one\r\n";
+	if (c->waiter && !has_same_keys) return "-ERR this database has become another one\r\n";
 	/* What is queued has the keys of the database that it was. */
-	if (!stays && c->transaction) client_spoil_transaction(c);
+	if (!has_same_keys && c->transaction) client_spoil_transaction(c);
 	c->session.database = (uint32_t)number;
 	c->session.server_database = server_database;
 	c->session.prefix = prefix.p;
 	c->session.prefix_bytes = (uint8_t)prefix.n;
 	if (!stays) client_enter(c, (uint16_t)listener);
 	return NULL;
+}
+
+bool client_select_again(struct client_conn *c)
+{
+	const uint16_t listener = c->listener, server_database = c->session.server_database;
+	if (client_select(c, c->session.database)) return false;
+	if (listener == c->listener && server_database == c->session.server_database) return true;
+	client_move_wait(c);
+	/* Its next requests take other connections, and must not overtake the earlier ones. */
+	if (c->in_flight > 0) c->holds |= HOLD_STEPS;
+	return true;
 }
 
 /* Some libraries go on in database 0 after an error. So only the server's refusal fails the SELECT:
@@ -114,13 +138,15 @@ static void ask_server(struct client_conn *c, const struct route *entry, const s
 	route_send(entry, req);
 }
 
-void answer_select(struct client_conn *c, const struct route *entry, const struct command *cmd)
+void answer_select(struct client_conn *c, const struct command *cmd)
 {
+	const struct route *home = worker_entry(c->worker, c->home);
 	int64_t number = 0;
 	const char *wrong = "-ERR value is not an integer or out of range\r\n";
 	const bool is_number = arg_integer(cmd->argv[1], &number);
-	if (is_number && number > 0 && number <= SERVER_DATABASE_MAX && client_has_databases(c)) {
-		ask_server(c, entry, cmd, (uint16_t)number);
+	if (is_number && number > 0 && number <= SERVER_DATABASE_MAX && client_has_databases(c) &&
+	    !pool_closes_database(home->pool->spec, (uint64_t)number)) {
+		ask_server(c, home, cmd, (uint16_t)number);
 		return;
 	}
 	if (is_number) wrong = client_select(c, number);
@@ -144,7 +170,7 @@ void client_each_database(const struct client_conn *c, database_fn *fn, void *ct
 		if (d->pool)
 			entry = worker_entry(
 			    c->worker,
-			    (uint16_t)find_listener(c->worker->core.view->snapshot, d->pool));
+			    (uint16_t)find_listener(c->worker->core.view->snapshot, home, d->pool));
 		if (entry && (!d->pool || client_may_enter(c, spec, entry->pool->spec)))
 			fn(c, entry, slice_of(d->prefix ? d->prefix : ""), ctx);
 	}

@@ -10,7 +10,10 @@
 
 /* Run SELECT. Returns NULL on success, or else the error reply. */
 const char *client_select(struct client_conn *c, int64_t number);
-void answer_select(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* After a new snapshot, leads the client to where its database is now. False: the client cannot
+ * follow, and must be closed. */
+bool client_select_again(struct client_conn *c);
+void answer_select(struct client_conn *c, const struct command *cmd);
 
 typedef void database_fn(const struct client_conn *c, const struct route *entry,
 			 struct slice prefix, void *ctx);

@@ -49,8 +49,10 @@ struct feed {
 	uint64_t server_id;	/* pool_server.id */
 	char *server;		/* its name       */
 	/* Not 0: the server is of the pool that clients SELECT by this number, and the feed is only
-	 * for its notifications. */
+	 * for its notifications, unless `is_of_split_pool` is set. */
 	uint32_t database;
+	bool is_of_split_pool; /* its transactions and scripts publish on the hub's channels */
+	bool awaits_mapping;   /* no client uses that pool yet, as its database is still fenced */
 	uint32_t redis_db, timeout_ms; /* of the server's pool */
 	bool has_gap;		       /* the server may take messages that the feed does not get */
 	bool is_idle;	  /* a node of a Cluster without slots: it may leave without a loss */

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/core/route.h"
+#include "proxy/core/split_pools.h"
 
 /* Returns the text after the first `separator`, or "" if there is none. */
 static struct slice behind(struct slice text, char separator)
@@ -35,6 +37,23 @@ bool notification_read(struct slice channel, struct slice text, struct notificat
 	return slice_number(out->digits, &out->database);
 }
 
+/* A split pool keeps the number of its database. A pool that is still missing is taken for one. */
+static bool keeps_number(const struct snapshot_view *view, const struct pool_spec *home,
+			 const struct database_spec *d)
+{
+	const struct route *root = d->pool ? view_pool_root(view, d->pool) : NULL;
+	if (root == NULL) return pool_is_single(home);
+	return pool_is_split_from(root->pool->spec, home) &&
+	       root->pool->spec->redis_db == d->number;
+}
+
+bool notifications_differ(const struct snapshot_view *view, const struct pool_spec *home)
+{
+	for (uint32_t i = 0; i < home->database_count; i++)
+		if (!keeps_number(view, home, &home->databases[i])) return true;
+	return home->redis_db != 0;
+}
+
 /* Append `text`. If `key` points into `text`, leave out the first `skipped` bytes of the key. */
 static void put_without(struct slice text, struct slice key, size_t skipped, struct scratch *out)
 {
@@ -65,13 +84,17 @@ struct notification_forms notification_forms_new(const struct notification *n,
 						 const struct pool_spec *home, uint32_t number)
 {
 	struct notification_forms forms = { 0 };
+	if (number == 0 && pool_is_single(home)) {
+		add_form(&forms, n, (uint32_t)n->database, (uint32_t)n->database, 0);
+		return forms;
+	}
 	/* The text of a __subkeyevent begins with the length of the whole key. Removing the key's
 	 * prefix would make that length wrong, so the prefix stays. */
 	const bool may_cut = number == 0 && !slice_begins(n->channel, SLICE("__subkeyevent@"));
 	/* Clients may also subscribe with the server's real database number. But that number may be
 	 * "taken": in SELECT, it may already stand for another database. Then no form is added for
 	 * it. 0 is always taken, and so is each number in the option `databases`. */
-	bool is_taken = n->database == 0;
+	bool is_taken = n->database == 0 || pool_is_single(home);
 	for (uint32_t i = 0; i < home->database_count; i++) {
 		const struct database_spec *d = &home->databases[i];
 		is_taken |= d->number == n->database;

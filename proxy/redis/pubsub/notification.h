@@ -14,7 +14,7 @@
 #define TWINRING_PROXY_REDIS_PUBSUB_NOTIFICATION_H
 
 #include "common/base/scratch.h"
-#include "common/model/pool/topology.h"
+#include "proxy/core/server_pool.h"
 
 /* Matches the channels of all notifications. */
 #define NOTIFICATION_PATTERN "__*key*@*__:*"
@@ -34,10 +34,7 @@ struct notification {
 bool notification_read(struct slice channel, struct slice text, struct notification *out);
 
 /* True if notifications may need translating for the clients of this pool. */
-static inline bool notifications_differ(const struct pool_spec *pool)
-{
-	return pool->redis_db != 0 || pool->database_count > 0;
-}
+bool notifications_differ(const struct snapshot_view *view, const struct pool_spec *home);
 
 struct notification_form {
 	uint32_t database; /* as the channel names it */

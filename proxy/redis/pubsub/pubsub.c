@@ -8,6 +8,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/core/split_pools.h"
 #include "proxy/redis/pubsub/channel_home.h"
 #include "proxy/redis/pubsub/feed.h"
 #include "proxy/redis/pubsub/hidden_channel.h"
@@ -104,13 +105,14 @@ struct hub {
 	TAILQ_HEAD(, subscriber) waiting;
 	struct channel *channels[KINDS];
 	struct subscription *subscriptions;
-	uint64_t serial;	   /* counts the commands for servers */
-	bool has_missed;	   /* some subscriber has */
-	bool is_single;		   /* its pool was when the hub was made */
-	bool translates;	   /* notifications_differ() */
-	bool has_other_feeds;	   /* some client has asked for notifications: see feed.database */
-	bool was_in_transition;	   /* in the last snapshot */
-	struct io_timer home_wait; /* runs while a subscriber waits for a primary */
+	uint64_t serial;	    /* counts the commands for servers */
+	bool has_missed;	    /* some subscriber has */
+	bool is_single;		    /* its pool was when the hub was made */
+	bool translates;	    /* notifications_differ() */
+	bool has_other_feeds;	    /* some client has asked for notifications: see feed.database */
+	bool was_in_transition;	    /* in the last snapshot */
+	struct snapshot_view *held; /* an old view, while hub_joins_split_pool(); or NULL */
+	struct io_timer home_wait;  /* runs while a subscriber waits for a primary */
 };
 
 /* --- feeds --------------------------------------------------------------------------------- */
@@ -122,9 +124,14 @@ static uint64_t feed_key(const struct feed *f)
 	return XXH3_64bits_withSeed(&f->server_id, sizeof(f->server_id), f->database);
 }
 
+static bool feed_has_messages(const struct feed *f)
+{
+	return f->database == 0 || f->is_of_split_pool;
+}
+
 static bool feed_serves(const struct feed *f, const struct subscriber *s)
 {
-	return f->database == 0 || s->notified > 0;
+	return feed_has_messages(f) || s->notified > 0;
 }
 
 static bool channel_is_sharded(const struct channel *ch)
@@ -135,7 +142,7 @@ static bool channel_is_sharded(const struct channel *ch)
 /* In a Cluster, other nodes than a channel's home have only notifications, and words of a move. */
 static bool feed_has_channel(const struct feed *f, const struct channel *ch)
 {
-	if (f->database != 0 && channel_is_sharded(ch)) return false;
+	if (!feed_has_messages(f) && channel_is_sharded(ch)) return false;
 	if (ch->home == 0 || ch->home == f->server_id) return true;
 	return !channel_is_sharded(ch) &&
 	       (channel_may_notify(ch->name, ch->kind->subscribe == RESP_PSUBSCRIBE) ||
@@ -855,13 +862,29 @@ static void feed_notify(const struct feed *f, const struct notification *n)
 	notification_forms_free(&forms);
 }
 
+static bool feed_has_all_databases(const struct feed *f)
+{
+	return f->database == 0 && f->hub->is_single;
+}
+
+static const struct server_pool *database_pool(const struct hub *h, const struct server_pool *home,
+					       uint64_t number);
+
+/* False for another pool's database, and for the old copy of a database that was split off. */
+static bool feed_has_database(const struct feed *f, uint64_t number)
+{
+	if (!feed_has_all_databases(f)) return number == f->redis_db;
+	const struct server_pool *home = hub_pool(f->hub);
+	return !home || !(pool_database(home->spec, number) || database_pool(f->hub, home, number));
+}
+
 /* True: the message is a notification that must not go to the subscribers of `ch` as it is. */
 static bool feed_takes_notification(const struct feed *f, const struct channel *ch,
 				    struct slice channel, struct slice text)
 {
 	struct notification n;
 	if (ch->kind == &kinds[2] || !notification_read(channel, text, &n)) return false;
-	if (n.database != f->redis_db && !f->hub->is_single) return true; /* of another pool */
+	if (!feed_has_database(f, n.database)) return true;
 	const struct channel *source =
 	    f->hub->translates ? channel_find(f->hub, &kinds[1], SLICE(NOTIFICATION_PATTERN))
 			       : NULL;
@@ -894,14 +917,15 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 		if (ch->mover) move_on_word(ch->mover, f, resp_text(rest));
 		if (is_hidden || feed_takes_notification(f, ch, channel, resp_text(rest))) return;
 	}
-	if (is_hidden || f->database != 0) return;
+	if (is_hidden || !feed_has_messages(f)) return;
 	struct notification n;
 	if (ch->home != 0 && ch->home != f->server_id && !is_notification(kind, message, &n))
 		return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
 		const struct database_set *allowed = &x->of.subscriber->allowed;
 		if (allowed->is_confined && is_notification(kind, message, &n) &&
-		    !database_set_has(allowed, f->hub->is_single ? n.database : 0))
+		    !database_set_has(allowed,
+				      feed_has_all_databases(f) ? n.database : f->database))
 			continue;
 		subscription_take(x, f, message, in);
 	}
@@ -1053,8 +1077,27 @@ static enum change_state subscriber_check_change(const struct subscriber *s)
 	return has_replicas ? change_await_primary(h, change) : CHANGE_FAILED;
 }
 
+/* True while a feed subscribes at a pool that is about to get a database. The proxy acknowledges
+ * the topology only afterwards, so that no other proxy publishes there before. */
+static bool hub_joins_split_pool(const struct hub *h)
+{
+	const struct feed *f;
+	LIST_FOREACH (f, &h->feeds, entry)
+		if (f->awaits_mapping && f->has_gap && !f->doubtful && f->state != FEED_DOWN)
+			return !LIST_EMPTY(&h->subscribers);
+	return false;
+}
+
+static void hub_release_view(struct hub *h)
+{
+	if (!h->held || hub_joins_split_pool(h)) return;
+	view_unref(h->held);
+	h->held = NULL;
+}
+
 static void hub_answer_waiting(struct hub *h)
 {
+	hub_release_view(h);
 	hub_close_missed(h);
 	for (struct subscriber *s = TAILQ_FIRST(&h->waiting), *next; s; s = next) {
 		const struct client_conn *c = s->client;
@@ -1094,14 +1137,26 @@ static bool has_mark(const struct transition_rules *rules)
 	return rules->mark != NULL && rules->mark[0] != 0;
 }
 
+/* The other pool that has this database of `home`; or NULL. For a fenced database it is the pool
+ * that is about to take it over: other proxies may publish there before this one has the mapping.
+ */
+static const struct server_pool *database_pool(const struct hub *h, const struct server_pool *home,
+					       uint64_t number)
+{
+	const struct snapshot_view *view = h->worker->core.view;
+	const struct database_spec *d = pool_database(home->spec, number);
+	if (d) return redis_pool(h, d->pool);
+	for (uint32_t i = 0; pool_closes_database(home->spec, number) && i < view->pool_count; i++)
+		if (pool_is_split_from(view->pools[i]->spec, home->spec) &&
+		    view->pools[i]->spec->redis_db == number)
+			return view->pools[i];
+	return NULL;
+}
+
 /* The pool of the feed's database; NULL: it is gone. */
 static const struct server_pool *feed_pool(const struct feed *f, const struct server_pool *home)
 {
-	const struct server_pool *pool = f->database == 0 ? home : NULL;
-	for (uint32_t i = 0; home && f->database != 0 && i < home->spec->database_count; i++)
-		if (home->spec->databases[i].number == f->database)
-			pool = redis_pool(f->hub, home->spec->databases[i].pool);
-	return pool;
+	return home && f->database != 0 ? database_pool(f->hub, home, f->database) : home;
 }
 
 static bool feed_is_needed(const struct feed *f, const struct server_pool *home)
@@ -1116,6 +1171,7 @@ static bool feed_is_needed(const struct feed *f, const struct server_pool *home)
  * at most in HOLD. */
 static bool feed_is_early(const struct feed *f)
 {
+	if (f->awaits_mapping) return true;
 	const struct server_pool *pool = feed_pool(f, hub_pool(f->hub));
 	if (!pool || !ring_has_server(pool->next, f->server_id)) return false;
 	const struct transition *t = pool->spec->transition;
@@ -1145,6 +1201,7 @@ static const struct feed_events feed_events = {
 static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t database,
 			 bool has_gap)
 {
+	const struct pool_spec *home = hub_pool(h)->spec;
 	for (uint32_t i = 0; ring && i < ring->spec->server_count; i++) {
 		struct feed *f;
 		LIST_FOREACH (f, &h->feeds, entry)
@@ -1158,6 +1215,8 @@ static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t
 				     &h->serial);
 		f->is_idle = is_idle;
 		f->timeout_ms = ring->spec->timeout_ms;
+		f->is_of_split_pool = database != 0 && pool_is_split_from(ring->label_spec, home);
+		f->awaits_mapping = database != 0 && !pool_database(home, database);
 		if (!is_new) continue;
 		LIST_INSERT_HEAD(&h->feeds, f, entry);
 		f->database = database;
@@ -1183,14 +1242,22 @@ static void hub_add_pool(struct hub *h, const struct server_pool *pool, uint32_t
 	hub_add_ring(h, pool->next, database, start == FEEDS_REPLACE);
 }
 
+static void hub_add_database(struct hub *h, const struct server_pool *home, uint32_t number,
+			     enum feed_start start)
+{
+	const struct server_pool *pool = database_pool(h, home, number);
+	if (pool && (h->has_other_feeds || pool_is_split_from(pool->spec, home->spec)))
+		hub_add_pool(h, pool, number, start);
+}
+
 static void hub_add_feeds(struct hub *h, const struct server_pool *home, enum feed_start start)
 {
 	const struct pool_spec *spec = home->spec;
 	h->was_in_transition = false;
 	hub_add_pool(h, home, 0, start);
-	for (uint32_t i = 0; h->has_other_feeds && i < spec->database_count; i++)
-		hub_add_pool(h, redis_pool(h, spec->databases[i].pool), spec->databases[i].number,
-			     start);
+	for (uint32_t i = 0; i < spec->database_count; i++)
+		hub_add_database(h, home, spec->databases[i].number, start);
+	if (pool_has_fence(spec)) hub_add_database(h, home, (uint32_t)spec->fenced_database, start);
 }
 
 static void hub_add_other_feeds(struct hub *h)
@@ -1261,7 +1328,7 @@ static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
 	TAILQ_INIT(&h->waiting);
 	io_timer_init(&h->home_wait, &w->core.loop, hub_on_home_wait, h);
 	LIST_INSERT_HEAD(&w->pubsub.hubs, h, entry);
-	h->translates = notifications_differ(pool->spec);
+	h->translates = notifications_differ(w->core.view, pool->spec);
 	hub_add_feeds(h, pool, FEEDS_FIRST);
 	return h;
 }
@@ -1270,6 +1337,7 @@ static void hub_end_if_unused(struct hub *h)
 {
 	if (!LIST_EMPTY(&h->subscribers)) return;
 	while (!LIST_EMPTY(&h->feeds)) feed_free(LIST_FIRST(&h->feeds));
+	hub_release_view(h);
 	io_timer_stop(&h->home_wait);
 	LIST_REMOVE(h, entry);
 	free(h->pool);
@@ -1292,13 +1360,13 @@ static void hub_follow_servers(struct hub *h, const struct server_pool *pool)
 	hub_add_feeds(h, pool, has_lost ? FEEDS_REPLACE : FEEDS_JOIN);
 }
 
-void pubsub_adopt(struct worker *w)
+void pubsub_adopt(struct worker *w, struct snapshot_view *old)
 {
 	struct hub *h, *next_hub;
 	struct subscriber *s, *next;
 	LIST_FOREACH_SAFE (h, &w->pubsub.hubs, entry, next_hub) {
 		const struct server_pool *pool = hub_pool(h);
-		const bool translates = pool && notifications_differ(pool->spec);
+		const bool translates = pool && notifications_differ(w->core.view, pool->spec);
 		const bool has_changed_kind = pool && pool_is_single(pool->spec) != h->is_single;
 		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
 			const struct route *entry =
@@ -1314,6 +1382,10 @@ void pubsub_adopt(struct worker *w)
 		h->translates = translates;
 		if (pool) hub_follow_servers(h, pool);
 		if (pool) hub_follow_slots(h, pool);
+		if (!h->held && hub_joins_split_pool(h)) {
+			h->held = old;
+			old->refs++;
+		}
 		hub_answer_waiting(h);
 		hub_end_if_unused(h);
 	}

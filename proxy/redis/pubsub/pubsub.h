@@ -51,8 +51,9 @@ uint64_t subscriber_leave(struct client_conn *c);
 /* The new process calls this before it reads the commands of client_put_subscriptions(). */
 void subscriber_arrive(struct client_conn *c, uint64_t token);
 
-/* The worker has another snapshot: connect to new servers, leave those that are gone. */
-void pubsub_adopt(struct worker *w);
+/* The worker has another snapshot: connect to new servers, leave those that are gone. `old` is the
+ * view before. */
+void pubsub_adopt(struct worker *w, struct snapshot_view *old);
 /* The worker ends, and has no clients any more. */
 void pubsub_close(struct worker *w);
 

@@ -131,6 +131,8 @@ struct key_digests key_servers_digests(const struct client_conn *c)
 		const char *pool = database->pool ? database->pool : "";
 		d.names = XXH3_64bits_withSeed(pool, strlen(pool), d.names + database->number);
 	}
+	/* Other proxies may write to the new pool before this one learns of that pool. */
+	if (home) add_number(&d.names, home->pool->spec->fenced_database);
 	client_each_database(c, add_database, &d);
 	return d;
 }

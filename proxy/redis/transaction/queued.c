@@ -4,6 +4,7 @@
 #include "proxy/redis/gather.h"
 #include "proxy/redis/transaction/queued_forms.h"
 #include "proxy/redis/transaction/results.h"
+#include "proxy/redis/used_databases.h"
 #include "proxy/routes/moving/dual_redis.h"
 
 void transaction_add_text(struct transaction *t, struct slice s)
@@ -40,6 +41,20 @@ void client_spoil_transaction(struct client_conn *c)
 	/* None of it is needed any more. */
 	buf_unref(t->text);
 	t->text = buf_get(&c->worker->core.bufs, BUF_SMALL);
+}
+
+bool transaction_names_database(struct client_conn *c, const struct route *entry, uint64_t number)
+{
+	const struct transaction *t = c->transaction;
+	if (!t || !t->names_databases) return false;
+	struct parser p = { .learnt = c->worker->core.parser.learnt };
+	struct slice rest = buf_slice(t->text);
+	struct command cmd;
+	bool names = false;
+	while (!names && resp_next_command(&p, &entry->pool->limits, &rest, &cmd))
+		names = command_uses_database(&cmd, &c->session, number);
+	parser_fini(&p);
+	return names;
 }
 
 /* A command that runs whole brings all its keys along: see dual_send_part_whole(). */

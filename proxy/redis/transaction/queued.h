@@ -21,6 +21,7 @@ struct transaction {
 	bool announces; /* some command, such as LPUSH, can wake other clients (late_parts.h) */
 	bool has_forms; /* some command needs rewriting, or runs in the proxy (queued_forms.h) */
 	bool selects;	/* some command is SELECT (server_database.h) */
+	bool names_databases; /* command_names_database() is true for some command */
 	/* The next fields are for a Redis Cluster, in which the channel of SPUBLISH counts as a
 	 * key. */
 	uint16_t slot; /* 1 + the slot of the first key, or 0 if there is no key */
@@ -41,6 +42,9 @@ void transaction_add_text(struct transaction *t, struct slice s);
 void client_spoil_transaction(struct client_conn *c);
 /* Forget all that was queued. */
 void client_end_transaction(struct client_conn *c);
+
+/* True if a queued command names this database, which must not be the client's own. */
+bool transaction_names_database(struct client_conn *c, const struct route *entry, uint64_t number);
 
 /* True if each server runs its own part of a transaction without WATCH. */
 bool transaction_splits_unwatched(const struct route *entry);

@@ -8,6 +8,7 @@
 #include "proxy/redis/reply.h"
 #include "proxy/redis/scan.h"
 #include "proxy/redis/server_database.h"
+#include "proxy/session/replies.h"
 
 /* --- which commands ------------------------------------------------------------------------- */
 
@@ -39,7 +40,7 @@ const char *queued_refusal(const struct client_conn *c, const struct route *entr
 			   const struct op_info *info)
 {
 	const unsigned id = info->id, local = info->local;
-	if (local == LOCAL_SELECT && client_has_databases(c)) return NULL;
+	if (local == LOCAL_SELECT && client_uses_databases(c)) return NULL;
 	if (changes_connection(info)) return "it changes the connection";
 	if (info->shape == REPLY_T_FENCED)
 		return "its errors may have line ends, which would break the reply to EXEC";
@@ -49,7 +50,7 @@ const char *queued_refusal(const struct client_conn *c, const struct route *entr
 	if (entry != entry->pool->root &&
 	    (local == LOCAL_WAIT || local == LOCAL_REPLICAS || local == LOCAL_PUBLISH))
 		return "it does not work behind a route";
-	if (local == LOCAL_PUBLISH && c->home != c->listener)
+	if (local == LOCAL_PUBLISH && c->home != c->listener && !client_is_in_split_pool(c))
 		return "channels belong to the pool of database 0";
 	if (c->session.prefix_bytes &&
 	    (id == RESP_DBSIZE || id == RESP_FLUSHDB || id == RESP_RANDOMKEY))
@@ -191,8 +192,8 @@ static void follow_select(struct client_conn *c, const struct command *cmd, stru
 {
 	int64_t number = 0;
 	if (resp_is_error(result) || !arg_integer(cmd->argv[1], &number)) return;
-	c->session.database = (uint32_t)number;
-	c->session.server_database = (uint16_t)number;
+	/* The database may have been fenced or mapped since EXEC was sent. */
+	if (c->worker->hooks->select(c, number)) client_stop_reading(c);
 }
 
 void queued_put_result(const struct request *exec, const struct command *cmd, struct slice result,

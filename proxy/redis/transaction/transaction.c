@@ -10,6 +10,7 @@
 #include "proxy/redis/transaction/results.h"
 #include "proxy/redis/transaction/watch.h"
 #include "proxy/redis/transaction/watched_exec.h"
+#include "proxy/redis/used_databases.h"
 #include "proxy/routes/late_parts.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/moving/dual_redis.h"
@@ -84,6 +85,7 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 		t->has_forms |= queued_form_of(entry, cmd->info) != QUEUED_PLAIN;
 		t->splits |= cmd->info->route == OP_SPLIT && cmd->key_count > 1;
 		t->selects |= cmd->info->id == RESP_SELECT;
+		t->names_databases |= command_names_database(cmd);
 		t->announces |= late_parts_announces(cmd->info);
 		if (entry->pool->slots) note_slots(t, cmd);
 		t->commands++;
@@ -179,7 +181,7 @@ static void answer_exec(struct client_conn *c, const struct route *entry, const 
 		    c, cmd->info,
 		    SLICE("-EXECABORT Transaction discarded because of: the pool has got more "
 			  "servers\r\n"));
-	else if (c->transaction && c->transaction->selects && !client_has_databases(c))
+	else if (c->transaction && c->transaction->selects && !client_uses_databases(c))
 		client_say(
 		    c, cmd->info,
 		    SLICE("-EXECABORT Transaction discarded because of: the pool has only one "

@@ -1,6 +1,7 @@
 #include "proxy/redis/transaction/watch.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/core/split_pools.h"
 #include "proxy/retry/replica_readers.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi.h"
@@ -64,11 +65,26 @@ static bool guard_is_served(const struct guarded_server *s, const struct snapsho
 	return view->dests[leaf->leaf] == s->dest;
 }
 
+static uint64_t database_bit(uint64_t number)
+{
+	return UINT64_C(1) << number % 64;
+}
+
+/* The keys of such a database may change in another pool. */
+static bool has_closed_database(const struct guarded_server *s, const struct pool_spec *pool)
+{
+	uint64_t closed = pool_has_fence(pool) ? database_bit(pool->fenced_database) : 0;
+	for (uint32_t i = 0; pool_is_single(pool) && i < pool->database_count; i++)
+		closed |= database_bit(pool->databases[i].number);
+	return (s->databases & closed) != 0;
+}
+
 /* Finds the leaf of `s` in the new topology. False: not all of its keys have stayed there. */
 static bool guard_follow(struct worker *w, struct guarded_server *s)
 {
 	const struct route *entry = worker_entry(w, s->listener), *leaf = NULL;
-	if (!entry || entry != entry->pool->root) return false;
+	if (!entry || entry != entry->pool->root || has_closed_database(s, entry->pool->spec))
+		return false;
 	for (struct slice rest = scratch_slice(&s->keys); rest.n > 0;) {
 		leaf = dual_locate_owner(entry, resp_text(resp_next_value(&rest)), &w->core.rng);
 		if (leaf == entry || !guard_is_served(s, w->core.view, leaf)) return false;
@@ -124,6 +140,7 @@ static void guard_keep_key(struct guard *g, const struct server_pool *pool,
 	g->lacks_keys |= g->key_bytes > pool->limits.request_max_bytes;
 	if (!s || g->lacks_keys) return;
 	s->listener = g->client->listener;
+	s->databases |= database_bit(g->client->session.server_database);
 	const size_t before = s->keys.n;
 	resp_put_bulk(&s->keys, key);
 	s->key_count++;
@@ -306,8 +323,8 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 		client_say(c, cmd->info, error.n > 0 ? error : SLICE("+OK\r\n"));
 		return;
 	}
-	if (g->count > 0 && guard_must_select(g, g->servers[0].dest))
-		select_on_own_lane(g, g->servers[0].dest);
+	const struct guarded_server *last = guard_find(g, leaf);
+	if (last && guard_must_select(g, last->dest)) select_on_own_lane(g, last->dest);
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = on_watching;
 	req->via = g->via;

@@ -25,7 +25,8 @@ struct guarded_server {
 	 * to watch the keys again on a second, "spare" lane (watched_exec.c). */
 	struct scratch keys;
 	uint32_t key_count;
-	uint16_t listener; /* the listener that led to the server's pool */
+	uint64_t databases; /* bit N % 64 is set if a key is in database N of the server */
+	uint16_t listener;  /* the listener that led to the server's pool */
 	/* Redis Cluster: if the keys' slot is migrating to `dest`, and the keys have already
 	 * arrived, this is 1 + the slot, as in request.slot. Otherwise it is 0. */
 	uint16_t asked_slot;

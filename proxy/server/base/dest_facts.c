@@ -32,6 +32,13 @@ enum err dest_label_verdict(const struct dest *d)
 		   : ERR_OLD_RING;
 }
 
+bool dest_may_hide_fence(const struct dest *d)
+{
+	const struct label *label = d->told.label;
+	return d->pool->is_labelled && pool_is_single(d->pool->spec) && d->told.has_told &&
+	       (label == NULL || label->epoch == 0) && core_is_unattended(d->core);
+}
+
 /* An operator wants to add a server that another cluster uses. Its label says nothing about our
  * topology, and the coordinator moves no key there. */
 static bool dest_is_foreign_newcomer(const struct dest *d)

@@ -23,6 +23,9 @@ const struct label *dest_label(const struct dest *d);
 /* Returns ERR_OLD_RING or ERR_STALE if the server's last known label shows that our newest topology
  * is too old to use this server. Otherwise returns ERR_NONE. */
 enum err dest_label_verdict(const struct dest *d);
+/* True if a database other than 0 may have been fenced without this proxy's knowledge: its agent is
+ * late, and the server has lost its label. A promotion writes a lost label again with epoch 0. */
+bool dest_may_hide_fence(const struct dest *d);
 /* Record the server's label; `text` is empty if it has none. Returns dest_label_verdict(). If that
  * is an error, the main thread is told. */
 enum err dest_learn_label(struct dest *d, struct slice text);

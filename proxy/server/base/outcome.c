@@ -71,6 +71,21 @@ bool outcome_has_pop(const struct request *req)
 	return false;
 }
 
+static bool may_name_database(const struct op_info *info)
+{
+	return info->id == RESP_SELECT || info->id == RESP_MOVE || info->id == RESP_COPY;
+}
+
+bool outcome_may_change_database(const struct request *req)
+{
+	if (!is_transaction(req->info)) return may_name_database(req->info);
+	for (struct slice rest = req->sent.n > 0 ? req->sent : req->head; rest.n > 0;) {
+		const struct resp_command *row = command_of_text(resp_next_value(&rest));
+		if (row != NULL && may_name_database(&row->op)) return true;
+	}
+	return false;
+}
+
 /* --- requests without a reply -------------------------------------------------------------- */
 
 /* Failures of the network all become ERR_UNREACHABLE. An error that points to a wrong setting, such

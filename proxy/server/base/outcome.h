@@ -56,6 +56,8 @@ static inline bool outcome_is_pop(const struct op_info *info)
 /* True if outcome_is_pop() is true for the request's command, or for any command in its
  * transaction. */
 bool outcome_has_pop(const struct request *req);
+/* True for SELECT, MOVE and COPY, and for a transaction that contains one of them. */
+bool outcome_may_change_database(const struct request *req);
 
 /* Returns the client's error for a request that failed with `cause` before any server got it. */
 enum err outcome_of_unsent(enum err cause);

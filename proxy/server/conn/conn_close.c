@@ -101,7 +101,8 @@ static bool conn_end_is_failure(const struct conn *c, enum err e)
 	    e == ERR_DB_RANGE || e == ERR_DB_DENIED)
 		return false;
 	/* Our topology is at fault. */
-	if (e == ERR_OLD_RING || e == ERR_STALE || e == ERR_NO_PRIMARY) return false;
+	if (e == ERR_OLD_RING || e == ERR_STALE || e == ERR_FENCED || e == ERR_NO_PRIMARY)
+		return false;
 	if (e == ERR_CONNECT && c->state == CONN_GREETING && conn_dialect(c) == 3) return false;
 	if (dest_state(d) == DEST_READY && conn_is_one_too_many(c, e)) return false;
 	/* Once a server is marked down, only its probe can add to its failures. */

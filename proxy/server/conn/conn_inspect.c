@@ -2,7 +2,9 @@
 
 #include "common/proto/redis/resp_commands.h"
 #include "common/proto/redis/resp_constants.h"
+#include "proxy/server/base/dest_facts.h"
 #include "proxy/server/base/open_writes.h"
+#include "proxy/server/base/outcome.h"
 #include "proxy/server/conn/conn_confirm.h"
 #include "proxy/server/conn/conn_login.h"
 #include "proxy/server/conn/conn_own.h"
@@ -22,7 +24,13 @@ static void conn_queue_asking(struct conn *c, const struct request *req)
 void conn_queue_inspected(struct conn *c, struct request *req)
 {
 	if (c->redis.owes_login) conn_login_before(c, req);
-	if (c->redis.label_due_us) conn_reread_label(c, req->deadline_us);
+	if (c->redis.label_due_us) {
+		conn_reread_label(c, req->deadline_us);
+		if (dest_may_hide_fence(c->dest) && outcome_may_change_database(req)) {
+			request_fail_later(c->core, req, ERR_FENCED, NULL);
+			return;
+		}
+	}
 	if (c->confirm) conn_confirm_on_queue(c, req);
 	if (req->asks) conn_queue_asking(c, req);
 	const bool may_repeat =

@@ -7,6 +7,7 @@
 #ifndef TWINRING_PROXY_SERVER_CONN_CONN_STATE_H
 #define TWINRING_PROXY_SERVER_CONN_CONN_STATE_H
 
+#include "proxy/core/split_pools.h"
 #include "proxy/server/base/dest.h"
 #include "proxy/server/base/dial.h"
 #include "proxy/server/base/redis_identity.h"
@@ -163,10 +164,14 @@ static inline uint8_t conn_dialect(const struct conn *c)
 }
 
 /* While a ring changes, what was sent must be known to be done, or never to be, before the next
- * step: a connection waits for its replies as long as it takes. */
+ * step: a connection waits for its replies as long as it takes. The same holds while a database is
+ * split off. */
 static inline bool conn_must_wait(const struct conn *c)
 {
-	return c->dest->pool->in_transition && c->dest->detour != DETOUR_DEPOSED;
+	const struct server_pool *pool = c->dest->pool;
+	const bool is_awaited = pool->in_transition || pool_has_fence(pool->spec) ||
+				pool_closes_database(pool->spec, (uint64_t)c->redis.database);
+	return is_awaited && c->dest->detour != DETOUR_DEPOSED;
 }
 
 #endif

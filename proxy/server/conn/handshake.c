@@ -11,6 +11,7 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/server/base/dest_facts.h"
 #include "proxy/server/base/dest_signals.h"
+#include "proxy/server/base/outcome.h"
 #include "proxy/server/conn/conn_abandoned.h"
 #include "proxy/server/conn/conn_own.h"
 #include "proxy/server/conn/conn_queue.h"
@@ -166,6 +167,17 @@ static bool conn_awaits_step(struct conn *c, struct slice text)
 	return h->awaits_step;
 }
 
+/* The connection may carry only requests that stay in database 0. While it rereads the label,
+ * conn_queue_inspected() judges each further request. */
+static enum err conn_confine(struct conn *c)
+{
+	if (c->redis.database > 0) return ERR_FENCED;
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (outcome_may_change_database(req)) return ERR_FENCED;
+	conn_begin_rereading(c);
+	return ERR_NONE;
+}
+
 static enum err conn_judge_label(struct conn *c, struct slice bytes, const struct reply *reply)
 {
 	struct dest *d = c->dest;
@@ -174,7 +186,7 @@ static enum err conn_judge_label(struct conn *c, struct slice bytes, const struc
 	const enum err e = dest_learn_label(d, text);
 	if (e == ERR_NONE && dest_state(d) == DEST_FENCED) dest_tell_label(d);
 	dest_on_label(d);
-	return e;
+	return e == ERR_NONE && dest_may_hide_fence(d) ? conn_confine(c) : e;
 }
 
 static enum conn_question conn_next_question(const struct conn *c)
