@@ -31,6 +31,11 @@ static inline bool pool_closes_database(const struct pool_spec *p, uint64_t numb
 	       (number == p->fenced_database || pool_database(p, number) != NULL);
 }
 
+static inline bool pool_closes_databases(const struct pool_spec *p)
+{
+	return pool_is_single(p) && (p->fenced_database != 0 || p->database_count > 0);
+}
+
 /* True if the pool's clients take it for one plain Redis: it is `single`, or has taken over a
  * database of such a pool, and still has one server. */
 static inline bool pool_is_like_single(const struct pool_spec *p)

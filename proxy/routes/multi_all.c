@@ -370,8 +370,11 @@ static void put_flush(const struct server_pool *pool, enum resp_id id, struct sl
 		      struct scratch *out)
 {
 	/* FLUSHALL stays FLUSHALL only with `distribution: single`, where clients use the whole
-	 * server. In any other pool, the server's other databases do not belong to the clients. */
-	const bool is_all = id == RESP_FLUSHALL && pool_is_single(pool->spec);
+	 * server. In any other pool, the server's other databases do not belong to the clients.
+	 * Once a database is fenced or split off, only the clients of a route get here, and they
+	 * have only database 0. */
+	const bool is_all =
+	    id == RESP_FLUSHALL && pool_is_single(pool->spec) && !pool_closes_databases(pool->spec);
 	/* A storage pool is flushed by a script that keeps the reserved key twinring:label. Storage
 	 * pools always have `failover: error`. All other pools get a plain flush, so that their
 	 * servers need not allow scripts. */

@@ -211,6 +211,17 @@ static void snapshot_build_roles(struct snapshot *s, const struct snapshot_input
 	}
 }
 
+static void snapshot_build_split_entries(struct snapshot *s, const struct snapshot_input *in)
+{
+	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
+		const uint32_t number = split_entries_choose(
+		    snapshot_entries(s), snapshot_entries(in->before), s->pools[i]->spec);
+		if (number == ENTRIES_MAX) continue;
+		s->entries[number] = s->pools[i]->root;
+		if (number >= s->entry_count) s->entry_count = number + 1;
+	}
+}
+
 static void snapshot_build_side_routes(struct snapshot *s, const struct snapshot_input *in)
 {
 	for (uint32_t i = 0; i < SIDE_ROUTE_MAX && !s->dialect.refuses_all; i++) {
@@ -350,7 +361,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	snapshot_list_pools(s);
 	snapshot_build_entries(s, in);
 	snapshot_build_roles(s, in);
-	split_entries_add(s, in->before);
+	snapshot_build_split_entries(s, in);
 	snapshot_build_side_routes(s, in);
 	*snapshot_out = s;
 	return ERR_NONE;

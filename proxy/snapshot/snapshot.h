@@ -50,6 +50,12 @@ struct snapshot {
 	bool needs_labels; /* some pool refuses servers that have no label */
 };
 
+/* `s` may be NULL. */
+static inline struct entry_list snapshot_entries(const struct snapshot *s)
+{
+	return s ? (struct entry_list){ s->entries, s->entry_count } : (struct entry_list){ 0 };
+}
+
 /* Takes `t`, also on failure. One reference, the caller's. */
 enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 			struct snapshot **snapshot_out, struct err_at *where_out);

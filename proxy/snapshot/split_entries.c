@@ -1,7 +1,6 @@
 #include "proxy/snapshot/split_entries.h"
 
 #include "proxy/core/split_pools.h"
-#include "proxy/snapshot/snapshot.h"
 
 uint32_t split_entries_room(const struct topology *t, uint32_t listener_count)
 {
@@ -10,44 +9,35 @@ uint32_t split_entries_room(const struct topology *t, uint32_t listener_count)
 	return listener_count;
 }
 
-uint32_t split_entries_find(const struct snapshot *s, const char *pool)
+uint32_t split_entries_find(struct entry_list entries, const char *pool)
 {
-	for (uint32_t i = LISTENERS_MAX; i < s->entry_count; i++)
-		if (s->entries[i] != NULL && strcmp(s->entries[i]->pool->spec->name, pool) == 0)
+	for (uint32_t i = LISTENERS_MAX; i < entries.count; i++)
+		if (entries.at[i] != NULL && strcmp(entries.at[i]->pool->spec->name, pool) == 0)
 			return i;
 	return ENTRIES_MAX;
 }
 
-static bool has_clients(const struct snapshot *s, const struct pool_spec *pool)
+static bool has_clients(struct entry_list entries, const struct pool_spec *pool)
 {
-	for (uint32_t i = 0; pool->split_from != NULL && i < LISTENERS_MAX; i++)
-		if (s->entries[i] != NULL && pool_is_split_from(pool, s->entries[i]->pool->spec))
+	for (uint32_t i = 0; pool->split_from != NULL && i < entries.count; i++)
+		if (entries.at[i] != NULL && pool_is_split_from(pool, entries.at[i]->pool->spec))
 			return true;
 	return false;
 }
 
-static void set_entry(struct snapshot *s, uint32_t number, const struct route *root)
+static bool is_taken(struct entry_list entries, uint32_t number)
 {
-	s->entries[number] = s->named_pools[number] = root;
-	if (number >= s->entry_count) s->entry_count = number + 1;
+	return number < entries.count && entries.at[number] != NULL;
 }
 
-/* The number of a pool that has just gone is not free: clients still have it. */
-static bool is_free(const struct snapshot *s, const struct snapshot *before, uint32_t number)
+uint32_t split_entries_choose(struct entry_list entries, struct entry_list before,
+			      const struct pool_spec *pool)
 {
-	return s->entries[number] == NULL &&
-	       (before == NULL || number >= before->entry_count || before->entries[number] == NULL);
-}
-
-void split_entries_add(struct snapshot *s, const struct snapshot *before)
-{
-	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
-		const struct server_pool *pool = s->pools[i];
-		if (!has_clients(s, pool->spec)) continue;
-		uint32_t number =
-		    before != NULL ? split_entries_find(before, pool->spec->name) : ENTRIES_MAX;
-		for (uint32_t k = LISTENERS_MAX; number == ENTRIES_MAX && k < ENTRIES_MAX; k++)
-			if (is_free(s, before, k)) number = k;
-		if (number < ENTRIES_MAX) set_entry(s, number, pool->root);
-	}
+	if (!has_clients(entries, pool)) return ENTRIES_MAX;
+	uint32_t number = split_entries_find(before, pool->name);
+	if (number < ENTRIES_MAX) return number;
+	/* The number of a pool that has just gone is not free: clients still have it. */
+	number = LISTENERS_MAX;
+	while (is_taken(entries, number) || is_taken(before, number)) number++;
+	return number;
 }

@@ -14,13 +14,18 @@
 
 enum { SPLIT_ENTRIES_MAX = 256, ENTRIES_MAX = LISTENERS_MAX + SPLIT_ENTRIES_MAX };
 
-struct snapshot;
+struct entry_list {
+	const struct route *const *at; /* [count]; NULL: the entry leads nowhere */
+	uint32_t count;
+};
 
 /* The length of the snapshot's arrays of entries. */
 uint32_t split_entries_room(const struct topology *t, uint32_t listener_count);
-/* Call it when the listeners have their entries. `before` may be NULL. */
-void split_entries_add(struct snapshot *s, const struct snapshot *before);
+/* The number for the pool's entry; ENTRIES_MAX: it needs none, or none is left. `entries` must have
+ * those of the listeners. `before` are those of the snapshot before. */
+uint32_t split_entries_choose(struct entry_list entries, struct entry_list before,
+			      const struct pool_spec *pool);
 /* The number of the pool's entry; ENTRIES_MAX: it has none. */
-uint32_t split_entries_find(const struct snapshot *s, const char *pool);
+uint32_t split_entries_find(struct entry_list entries, const char *pool);
 
 #endif

@@ -85,7 +85,7 @@ static void add_routed_pool(const struct server_pool *pool, void *names)
 		json_object_set_new(names, pool->spec->name, json_true());
 }
 
-/* The pools that the listeners' routes can reach. */
+/* The pools that the listeners' routes can reach, and those that were split off their pools. */
 static json_t *control_routed(const struct proxy *p)
 {
 	json_t *names = json_object(), *list = json_array(), *value = NULL;

@@ -109,6 +109,13 @@ bool database_fence_refuses(struct client_conn *c, const struct route *entry,
 
 /* --- new snapshots ------------------------------------------------------------------------- */
 
+/* `root`: a pool that the option `databases` of `home` names; or NULL. */
+static bool is_part_of_split(const struct route *root, const struct route *home)
+{
+	return root != NULL && (pool_is_split_from(root->pool->spec, home->pool->spec) ||
+				pool_closes_databases(root->pool->spec));
+}
+
 void database_fence_follow(struct client_conn *c)
 {
 	const struct route *home = worker_entry(c->worker, c->home);
@@ -120,9 +127,7 @@ void database_fence_follow(struct client_conn *c)
 		if (name == NULL) continue;
 		const struct route *root = view_pool_root(c->worker->core.view, name);
 		c->meets_fence |= is_single && root == NULL;
-		c->session.meets_split |=
-		    is_single ||
-		    (root != NULL && pool_is_split_from(root->pool->spec, home->pool->spec));
+		c->session.meets_split |= is_single || is_part_of_split(root, home);
 	}
 	if (c->fence_until_ms == 0 || drop_if_gone(c)) return;
 	if (!c->meets_fence || c->listener != c->home) c->fence_until_ms = 0;

@@ -31,7 +31,7 @@ static bool client_may_enter(const struct client_conn *c, const struct pool_spec
 /* The entry by which clients of `home` reach this pool of Redis; ENTRIES_MAX: there is none. */
 static uint32_t find_listener(const struct snapshot *s, const struct route *home, const char *pool)
 {
-	const uint32_t split = split_entries_find(s, pool);
+	const uint32_t split = split_entries_find(snapshot_entries(s), pool);
 	if (split < ENTRIES_MAX &&
 	    pool_is_split_from(s->entries[split]->pool->spec, home->pool->spec))
 		return split;

@@ -24,7 +24,7 @@ def entries(servers):
 class SplitRig:
     """`old` and `new` are the servers. The options are those of `p`."""
 
-    def __init__(self, world, relayed=False, password=None, old_entry=None, **options):
+    def __init__(self, world, relayed=False, password=None, **options):
         self.world = world
         self.old, self.new = world.redis(2, password=password)
         self.relay = world.relay(self.old.addr) if relayed else None
@@ -34,7 +34,7 @@ class SplitRig:
             (world.dir / "password").write_text(password)
             self.common["auth"] = {"password_file": str(world.dir / "password")}
         self.old_pool = {**self.common, "distribution": "single", **options,
-                         "servers": entries([old_entry or self.relay or self.old])}
+                         "servers": entries([self.relay or self.old])}
         self.new_pool = {**self.common, "redis_db": N, "split_from": "p", "hash_tag": "{}",
                          "on_error": "close", "servers": entries([self.new])}
         self.version = 0

@@ -1,13 +1,19 @@
 """`fenced_database`: requests for database 3 wait, and go on where the database is afterwards."""
 
 import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from mapped_rig import NIL, OK, PAUSE_S, QUEUED, N, SplitRig, ask
 
 from harness.clients.tracking import ALL, Tracked
-from harness.clients.wire import bulk, command, decode
+from harness.clients.wire import Raw, bulk, command, decode
 from harness.env import patience, scaled, wait_for
+from harness.processes.proxy import Control, parse_addr, pool
+from harness.processes.successor import reaper, take_over
+
+__all__ = ["reaper"]  # a fixture
 
 MULTI, EXEC = ("MULTI",), ("EXEC",)
 SPLITTING = b"-TRYAGAIN the database is moving to a pool of its own\r\n"
@@ -313,3 +319,114 @@ def test_an_unattended_proxy_stays_in_database_0_of_a_server_without_a_label(wor
     attend(1)
     put_label(1)
     assert rig.client(5).resp("SET", "k", 1) == OK
+
+
+def test_the_acknowledgement_waits_for_a_write_that_is_sent_after_the_fence(world):
+    """The write waits in a retry queue when the fence comes, and times out at the server."""
+    rig = SplitRig(world, relayed=True, on_error="error", promoted_by="other",
+                   timeout_ms=int(scaled(1500)))
+    c = rig.client(1)
+    wait_for(lambda: c.resp("SET", "k", 1) == OK, patience(20), "the primary")
+    assert c.resp("SELECT", 2) == OK and c.resp("HELLO", 3)  # its next connection is not open yet
+    rig.relay.up.stall_at(b"SELECT\r\n$1\r\n2")
+    send(c, MULTI, ("SELECT", N), ("SET", "late", 1), EXEC)
+    wait_for(lambda: not rig.relay.up.flowing.is_set(), patience(10), "the handshake")
+    rig.push(fenced=True)
+    rig.relay.up.stall_at(b"late")
+    rig.relay.up.flow()
+    assert replies(c, 4)[-1].startswith(b"-UNCONFIRMED")
+    assert c.silent(PAUSE_S) and not rig.is_drained()
+    rig.relay.up.flow()
+    rig.wait_drained()
+
+
+def test_clients_of_other_pools_and_of_routes_do_not_reach_the_database(world):
+    old, other = world.redis(2)
+    ask(old, N, "SET", "kept", 1)
+    proxy = world.proxy_unstarted({
+        "p": pool("redis", [old], distribution="single", allow_flush=True, fenced_database=N),
+        "other": pool("redis", [other], databases={"1": "p"}, allow_flush=True)})
+    doc = proxy.native()
+    doc["routes"] = {"r": {"type": "PrefixSelectorRoute", "wildcard": "PoolRoute|p",
+                           "policies": {"other:": "PoolRoute|p"}}}
+    doc["listeners"].append({"listen": "127.0.0.9:0", "route": "r"})
+    proxy.native = lambda: doc
+    proxy.launch()
+    c = world.add(proxy.raw("other"))
+    assert c.resp_all([("SELECT", 1), ("SET", "k", 1), ("MOVE", "k", N)])[2].startswith(b"-ERR")
+    with Raw(parse_addr(proxy.ready["listeners"]["127.0.0.9:0"])) as routed:
+        assert routed.resp("MOVE", "k", N).startswith(b"-ERR") and routed.resp("FLUSHALL") == OK
+    assert ask(old, N, "KEYS", "*") == [b"kept"]
+
+
+def test_waiting_clients_and_elements_go_to_the_next_process(world):
+    rig = SplitRig(world, relayed=True)
+    gone = rig.client(N)
+    ask(rig.old, N, "RPUSH", "q", "job")
+    rig.relay.down.stall_at(b"job")
+    send(gone, ("BLPOP", "q", 0))
+    wait_for(lambda: not rig.relay.down.flowing.is_set(), patience(10), "the pop")
+    gone.half_close()
+    assert gone.to_eof() == b""
+    rig.push(fenced=True)
+    rig.relay.down.flow()
+    rig.wait_drained()
+    seen = rig.watch_old()
+    c = send(rig.client(N), ("INCR", "k"), ("BLPOP", "q", 0))
+    assert c.silent(PAUSE_S)
+    take_over(world, rig.proxy)
+    rig.control = world.add(Control(rig.proxy.control_path))
+    rig.push(mapped=True)
+    assert c.resp_raw() == b":1\r\n" and decode(c.resp_raw()) == [b"q", b"job"]
+    assert seen() == []
+
+
+def test_fences_under_load_lose_nothing(world):
+    rig = SplitRig(world)
+    assert rig.old.call("CONFIG", "SET", "repl-diskless-sync-delay", 0) == OK
+    assert rig.new.call("REPLICAOF", *rig.old.addr) == OK
+    stop, pushed, popped = threading.Event(), {}, []
+
+    def produce(c, name):
+        count = 0
+        while not stop.is_set():
+            replies = c.resp_all([("INCR", name), MULTI, ("RPUSH", "q", f"{name}{count}"), EXEC])
+            assert replies[0] == b":%d\r\n" % (count + 1) and replies[3].startswith(b"*1")
+            count += 1
+        pushed[name] = count
+
+    def consume(c):
+        while (job := decode(c.resp("BLPOP", "q", 0))[1]) != b"end":
+            popped.append(job.decode())
+
+    def go_on():
+        before = len(popped)
+        wait_for(lambda: len(popped) > before + 20, patience(20), "more jobs")
+
+    def has_all():
+        with rig.old.client() as c:
+            return c.resp_all([("SET", "mark", 1), ("WAIT", 1, 100)])[1] == b":1\r\n"
+    with ThreadPoolExecutor(6) as threads:
+        producers = [threads.submit(produce, rig.client(N), name) for name in "abc"]
+        consumers = [threads.submit(consume, rig.client(N)) for _ in range(3)]
+        try:
+            for _ in range(20):
+                go_on()
+                rig.push(fenced=True)
+                rig.push()
+            rig.push(fenced=True)
+            rig.wait_drained()
+            seen = rig.watch_old()
+            wait_for(has_all, patience(20), "the new server to have all")
+            assert rig.new.call("REPLICAOF", "NO", "ONE") == OK
+            rig.push(mapped=True)
+            go_on()
+        finally:
+            stop.set()
+        for producer in producers:
+            producer.result()
+        rig.client(N).resp("RPUSH", "q", "end", "end", "end")
+        for consumer in consumers:
+            consumer.result()
+    assert sorted(popped) == sorted(f"{k}{i}" for k, n in pushed.items() for i in range(n))
+    assert seen() == []

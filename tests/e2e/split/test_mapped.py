@@ -35,6 +35,7 @@ def test_select_leads_to_the_new_pool_and_back(rig):
     assert c.resp("GET", "k") == bulk(b"3") and b" db=3 " in c.resp("CLIENT", "INFO")
     assert c.resp("RESET") == b"+RESET\r\n" and c.resp("GET", "k") == bulk(b"0")
     assert seen() == []
+    assert rig.proxy.hello()["topology"]["routed"] == ["new"]
 
 
 def test_a_pool_of_one_server_does_what_the_database_did(rig):
