@@ -18,4 +18,8 @@ if deletes_mark then
 	redis.call('UNLINK', epoch_key)
 end
 redis.call('SET', label_key, new_label)
+-- A promotion must prefer a replica with this label to one without it.
+if redis.call('GET', REDIS_PROGRESS_KEY) then
+	redis.call('INCRBY', REDIS_PROGRESS_KEY, 1)
+end
 return 1
