@@ -60,7 +60,10 @@ $(B)/twinring-agent: $(B)/agent/main.o $(AGENT) $(COMMON)
 CTL := $(call obj,$(call sources,agent/ctl))
 CTL_AGENT := $(filter $(B)/agent/store/% $(B)/agent/view/% $(B)/agent/change/% \
 	$(B)/agent/notify/output_text.o $(B)/agent/server/primary_% $(B)/agent/server/%_settings.o \
-	$(addprefix $(B)/agent/server/,redis_memory.o redis_needs.o search_indexes.o failure.o),$(AGENT))
+	$(addprefix $(B)/agent/promote/,split_survey.o fitness.o progress.o server_case.o replica_view.o \
+		rights.o command_batch.o) \
+	$(addprefix $(B)/agent/server/,redis_memory.o redis_needs.o search_indexes.o failure.o \
+		server_label.o),$(AGENT))
 $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ $(ZK_LDLIBS) $(LDLIBS)

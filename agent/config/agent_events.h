@@ -32,6 +32,8 @@
 	X(TRANSITION_DONE, "transition done", "the new ring is active") \
 	X(TRANSITION_UNDONE, "transition undone", \
 	  "the change was reversed, and the old ring stays active") \
+	X(SPLIT, "split", \
+	  "the [split](split.md) of a database began, ended, was interrupted, or needs an operator") \
 	X(BIG_KEY, "big key", \
 	  "a key was not moved, because it does not fit on its new server. In a storage pool, " \
 	  "the transition waits") \

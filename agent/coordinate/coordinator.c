@@ -21,6 +21,7 @@
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/shared_servers.h"
 #include "agent/coordinate/spec/spec_defaults.h"
+#include "agent/coordinate/split/splitter.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -103,6 +104,7 @@ static void pool_add(struct coordination *c, const char *name)
 	mp->ejector = ejector_new();
 	mp->walker = walker_new();
 	mp->replicas = replicas_new(mp);
+	mp->split = splitter_new(mp);
 	mp->status = xcalloc(1, sizeof(*mp->status));
 }
 
@@ -116,6 +118,7 @@ static void pool_forget(struct managed_pool *mp)
 	barrier_forget(mp);
 	walker_forget(mp);
 	replicas_forget(mp);
+	splitter_forget(mp);
 	managed_pool_forget(mp);
 	status_forget(mp->status);
 }
@@ -130,6 +133,7 @@ static void pool_free(struct managed_pool *mp)
 	free(mp->barrier);
 	free(mp->walker);
 	replicas_free(&mp->replicas);
+	free(mp->split);
 	free(mp->status);
 	managed_pool_free(mp);
 }

@@ -12,6 +12,7 @@
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/shared_servers.h"
 #include "agent/coordinate/spec/spec_loss.h"
+#include "agent/coordinate/split/splitter.h"
 #include "agent/coordinate/walker.h"
 #include "agent/move/marks/label_keeper.h"
 
@@ -136,6 +137,13 @@ static void walk(struct pool_pass *p)
 	else if (options_in_force(mp) && !edit_replicas(p)) walker_run(mp, p->state, &p->barrier);
 }
 
+static void split_database(struct pool_pass *p)
+{
+	const struct label_keeper *keeper = walker_labels(p->mp);
+	const bool has_closed = keeper && label_keeper_has_closed(keeper, p->mp->state.ring_epoch);
+	splitter_run(p->mp, &(struct split_pass){ p->state, &p->barrier, has_closed });
+}
+
 /* Set the flag `labelled` in the state once a storage pool's servers have labels. If a proxy starts
  * without its agent, the flag makes that proxy refuse any server that has no label. The flag stays
  * set as long as the pool is a storage pool. */
@@ -181,6 +189,7 @@ static const struct {
 	{ .run = ask_barrier, .needs_state = true },
 	{ .run = judge_servers, .needs_state = true },
 	{ .run = walk, .needs_state = true },
+	{ .run = split_database, .needs_state = true },
 	{ .run = record_labels, .needs_state = true },
 	{ .run = delete_old_barriers, .needs_state = true },
 	{ .run = delete_unused_bodies },
@@ -199,6 +208,7 @@ static enum pass_next read_state(struct pool_pass *p)
 	if (!mp->has_spec && !newer_is_lost(mp, p->state)) {
 		walker_stop_watching(mp);
 		replicas_forget(mp);
+		splitter_forget(mp);
 		dns_spec_forget(mp);
 		return PASS_END;
 	}
@@ -230,7 +240,7 @@ static bool may_rest(const struct pool_pass *p)
 	return mp->has_state && !mp->state.transition && !mp->state.unswept[0] && !mp->writing &&
 	       !mp->problem.why[0] && !mp->put_back && !mp->behind && !mp->unfollowed_us &&
 	       !p->barrier.pending && options_spec_is_applied(mp) && !options_refusal(mp)->why[0] &&
-	       !shared_servers_were_found(mp) && !mp->notices;
+	       !shared_servers_were_found(mp) && !mp->notices && !splitter_is_active(mp);
 }
 
 static void take_turn(struct managed_pool *mp)

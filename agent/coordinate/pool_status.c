@@ -10,6 +10,7 @@
 #include "agent/coordinate/spec/dns_spec.h"
 #include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/shared_servers.h"
+#include "agent/coordinate/split/splitter.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 
@@ -122,6 +123,7 @@ void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 	    status_warnings(mp), "server_problem", conflict ? json_string(conflict) : json_null(),
 	    "deregistered_at", barrier_deregistrations(mp->c));
 	if (!doc) abort();
+	if (splitter_is_active(mp)) json_object_set_new(doc, "split", splitter_describe(mp));
 	if (apply_spec_waits_for(mp))
 		json_array_append_new(json_object_get(doc, "blocked_on"),
 				      json_string(apply_spec_waits_for(mp)));

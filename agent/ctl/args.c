@@ -171,7 +171,9 @@ static enum ctl_exit parse_command_word(struct parse *p, const char *word)
 		command_hint_say(p->commands, p->first, word);
 		return CTL_USAGE;
 	}
-	a->command = command_find(p, word, NULL);
+	const char *next = p->at + 1 < p->argc ? p->argv[p->at + 1] : "";
+	/* "split" is a command, and also begins "split abort". */
+	if (command_find(p, word, next) == NULL) a->command = command_find(p, word, NULL);
 	if (a->command != NULL) return CTL_OK;
 	if (strcmp(word, "help") == 0) {
 		*p->want = WANT_HELP;
@@ -181,7 +183,6 @@ static enum ctl_exit parse_command_word(struct parse *p, const char *word)
 		snprintf(p->first, sizeof(p->first), "%s", word);
 		return CTL_OK;
 	}
-	const char *next = p->at + 1 < p->argc ? p->argv[p->at + 1] : "";
 	command_hint_say(p->commands, word, next[0] != '-' ? next : "");
 	return CTL_USAGE;
 }

@@ -290,7 +290,8 @@ bool promoter_begin(struct promoter *p, bool has_replicas)
 
 const struct primary_record *promoter_record(const struct promoter *p, const char *server)
 {
-	return primaries_find(primaries_node_records(p->primaries_node), server);
+	const struct primaries *records = primaries_node_records(p->primaries_node);
+	return records != NULL ? primaries_find(records, server) : NULL;
 }
 
 static struct promoter_entry *add_entry(struct promoter *p, const char *server)

@@ -38,7 +38,7 @@ struct promoter *promoter_new(const struct primaries_node_home *home, struct mir
  * If promoter_begin() returns false, skip the other two calls. In that case either there is nothing
  * to do, or this coordinator has no write access to the primaries node yet. */
 bool promoter_begin(struct promoter *p, bool has_replicas);
-/* The server's record, or NULL. Call it only after promoter_begin() has returned true. */
+/* The server's record. NULL if it has none, or promoter_begin() has not returned true yet. */
 const struct primary_record *promoter_record(const struct promoter *p, const char *server);
 void promoter_plan(struct promoter *p, const struct server_driver_plan *plan,
 		   enum nannies_view nannies);

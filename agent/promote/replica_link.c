@@ -282,9 +282,14 @@ static void probe(struct replica_link *l)
 	batch_fini(&b);
 }
 
+struct server_conn *replica_link_idle_conn(const struct replica_link *link)
+{
+	return link->state == LINK_READY && link->probe_count == 0 ? link->conn : NULL;
+}
+
 void replica_link_ask(struct replica_link *link)
 {
-	if (link->state == LINK_READY && link->probe_count == 0) probe(link);
+	if (replica_link_idle_conn(link) != NULL) probe(link);
 }
 
 static void on_batch_reply(void *ctx, const struct server_answer *a)

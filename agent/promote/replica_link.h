@@ -49,6 +49,9 @@ struct replica_link *replica_link_new(struct io_loop *loop, const struct server_
 				      const struct replica_link_events *events);
 /* Poll the instance, unless a poll is in flight. */
 void replica_link_ask(struct replica_link *link);
+/* The connection, for questions of the caller's own, which replica_link_ask() must follow. NULL
+ * during the handshake, and while a poll is in flight. */
+struct server_conn *replica_link_idle_conn(const struct replica_link *link);
 /* Send a batch. The instance must be answering, and its `is_busy` must be false. The link sets
  * `is_busy`, and keeps it set until the instance has been polled after the batch. */
 void replica_link_send_batch(struct replica_link *link, enum step_kind kind,

@@ -7,6 +7,24 @@
 
 enum { STALE_MIN_MS = 1000, STALE_MIN_PROBES = 3 };
 
+void instance_address_of(const struct endpoint *endpoint, char out[INSTANCE_ADDRESS_SIZE])
+{
+	struct scratch text = { 0 };
+	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
+	snprintf(out, INSTANCE_ADDRESS_SIZE, "%.*s", (int)text.n, text.p);
+	scratch_fini(&text);
+}
+
+void instance_set_address(struct instance *instance, const char *address)
+{
+	struct replica_spec parsed;
+	snprintf(instance->address, sizeof(instance->address), "%s", address);
+	if (replica_spec_parse(address, &parsed) != NULL) return;
+	snprintf(instance->host, sizeof(instance->host), "%s", parsed.endpoint.host);
+	instance->port = parsed.endpoint.port;
+	replica_spec_fini(&parsed);
+}
+
 struct instance *case_instance(const struct server_case *c, const char *address)
 {
 	for (uint32_t i = 0; i < c->instance_count; i++)

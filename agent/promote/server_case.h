@@ -293,6 +293,10 @@ struct step {
 	char warning[REPORT_WHY_SIZE]; /* for STEP_ANSWER */
 };
 
+/* The address by which records and reports name the instance at this endpoint. */
+void instance_address_of(const struct endpoint *endpoint, char out[INSTANCE_ADDRESS_SIZE]);
+/* Set the address, the host and the port. An invalid address leaves the last two unchanged. */
+void instance_set_address(struct instance *instance, const char *address);
 /* Returns the instance with this address, or NULL. */
 struct instance *case_instance(const struct server_case *c, const char *address);
 /* Returns the instance at the address of the record's primary, or NULL if there is no record. */

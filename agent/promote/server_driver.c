@@ -84,11 +84,8 @@ static void connect_member(struct server_driver *s, struct member *m)
 /* Find or add the instance with this endpoint. Returns NULL if the list is full. */
 static struct instance *need_instance(struct server_driver *s, const struct endpoint *endpoint)
 {
-	struct scratch text = { 0 };
 	char address[INSTANCE_ADDRESS_SIZE];
-	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
-	snprintf(address, sizeof(address), "%.*s", (int)text.n, text.p);
-	scratch_fini(&text);
+	instance_address_of(endpoint, address);
 	struct instance *instance = case_instance(&s->c, address);
 	if (!instance && s->c.instance_count < CASE_INSTANCES_MAX) {
 		instance = xcalloc(1, sizeof(struct member));

@@ -66,6 +66,9 @@ static const char *find_new_feature(const struct spec *wanted, const struct pool
 	if (rule != NULL) return rule;
 	if (wanted->pool->restoring != NULL && (in_force == NULL || in_force->restoring == NULL))
 		return "a restore";
+	if (in_force != NULL && pool_is_single(wanted->pool) &&
+	    wanted->pool->database_count > in_force->database_count)
+		return "a split";
 	if (wanted->has_default_transactions || splits_unwatched(in_force)) return NULL;
 	return splits_unwatched(wanted->pool) ? "transactions: split_unwatched" : NULL;
 }

@@ -208,6 +208,7 @@ static void add_pool(struct store_client *c, const struct pool_view *v, struct f
 		.tree = facts_of(a, v, &report),
 		.shards = replica_status(c, a, v),
 		.is_rack = now != NULL && (now->rack != NULL || now->site != NULL || now->filling),
+		.split = report.split,
 		.warnings = report.warnings,
 		.helm_release = v->spec != NULL ? arena_text(a, v->spec->helm_release) : "",
 	};

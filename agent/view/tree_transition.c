@@ -17,6 +17,7 @@ static const struct schema coordinator_report_schema = SCHEMA(
 	MEMBER_OF(problem, spec_problem),
 	MEMBER(problem_text, .key = "problem"),
 	MEMBER(server_problem), MEMBER(blocked_on), MEMBER(warnings), MEMBER(deregistered_at),
+	MEMBER_OF(split, split_status),
 	MEMBER_OF(transition, reported_transition));
 #undef SELF
 /* clang-format on */

@@ -19,6 +19,7 @@ struct coordinator_report {
 	const char *problem_text; /* the form in which the first releases stored `problem` */
 	const char *server_problem;
 	struct texts blocked_on, warnings;
+	struct split_status *split;
 	json_t *deregistered_at; /* {AGENT: TIME} */
 	struct reported_transition {
 		struct step_report step;

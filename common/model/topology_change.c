@@ -19,7 +19,8 @@ static bool member_equal(const json_t *a, const json_t *b, const char *key)
  * a route's validity depends only on the options of its pools. */
 static bool options_equal(const json_t *a, const json_t *b)
 {
-	static const char *const others[] = { "servers", "ring_epoch", "ring_step", "fenced_database" };
+	static const char *const others[] = { "servers", "ring_epoch", "ring_step",
+					      "fenced_database" };
 	json_t *x = json_copy((json_t *)a), *y = json_copy((json_t *)b);
 	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++) {
 		json_object_del(x, others[i]);

@@ -50,7 +50,8 @@ static json_t *tree_pool_json(const struct tree_pool *p, bool in_next)
 	if (step > 0) json_object_set_new(out, "ring_step", json_integer(step));
 	json_object_del(out, "fenced_database"); /* only the state may set it */
 	if (p->state->fenced_database > 0)
-		json_object_set_new(out, "fenced_database", json_integer(p->state->fenced_database));
+		json_object_set_new(out, "fenced_database",
+				    json_integer(p->state->fenced_database));
 	return out;
 }
 

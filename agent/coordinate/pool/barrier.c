@@ -108,6 +108,13 @@ uint32_t barrier_silent_count(const struct coordination *c)
 	return count;
 }
 
+const char *barrier_newly_silent(const struct coordination *c, uint32_t ms)
+{
+	for (const struct silent_agent *s = c->silent; s; s = s->next)
+		if (clock_boot_us() - s->since_us < ms * 1000ULL) return s->agent;
+	return NULL;
+}
+
 static uint64_t silent_ms(const struct silent_agent *list, const char *agent)
 {
 	for (const struct silent_agent *s = list; s; s = s->next)

@@ -68,6 +68,8 @@ void barrier_delete_old(struct managed_pool *mp, const struct barrier_result *b)
 /* Note which registered agents have no session, and since when. In each pass, for all pools. */
 void barrier_note_silent(struct coordination *c);
 uint32_t barrier_silent_count(const struct coordination *c);
+/* A registered agent that has had no session for less than `ms`, or NULL. */
+const char *barrier_newly_silent(const struct coordination *c, uint32_t ms);
 void barrier_forget_silent(struct coordination *c);
 
 /* --- hosts that are gone ------------------------------------------------------------------- */

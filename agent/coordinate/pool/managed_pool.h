@@ -174,6 +174,7 @@ struct managed_pool {
 	struct flushing *emptyings;    /* flushing.c; a list */
 	struct walker *walker;	       /* walker.c */
 	struct replicas *replicas;     /* replicas.c */
+	struct split *split;	       /* split/ */
 	struct status_node *status;    /* pool_status.c */
 	struct dns_spec *dns;	       /* dns_spec.c; NULL unless the spec has `dns` */
 
@@ -182,6 +183,9 @@ struct managed_pool {
 
 	/* Written by walker.c: where the other parts reach servers with replicas. May be NULL. */
 	struct primary_watch *primary_watch;
+
+	/* Written by splitter.c: this database is fenced, and its new pool has all of it. Or 0. */
+	uint32_t handed_database;
 
 	/* managed_pool.c alone. */
 	char body_hex[65];    /* the name of `body` */

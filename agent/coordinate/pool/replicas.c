@@ -242,6 +242,11 @@ json_t *replicas_reports(const struct managed_pool *mp)
 	return promoter_reports(mp->replicas->promoter);
 }
 
+const struct primary_record *replicas_record(const struct managed_pool *mp, const char *server)
+{
+	return promoter_record(mp->replicas->promoter, server);
+}
+
 const char *replicas_problem(const struct managed_pool *mp)
 {
 	return promoter_problem(mp->replicas->promoter);

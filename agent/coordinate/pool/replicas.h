@@ -36,6 +36,8 @@ enum replicas_verdict { REPLICAS_READY, REPLICAS_NOT_YET, REPLICAS_REFUSED };
  * is applied. With REPLICAS_REFUSED, *where_out says why. */
 enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec *in_force,
 				     const struct spec *wanted, struct err_at *where_out);
+/* The server's record as it is in the tree, or NULL. */
+const struct primary_record *replicas_record(const struct managed_pool *mp, const char *server);
 /* Returns the problem that blocks all promotions in this pool, or NULL if there is none. */
 const char *replicas_problem(const struct managed_pool *mp);
 /* Add the metrics of the servers with replicas. */

@@ -20,6 +20,10 @@ bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state);
 /* What the spec's ring waits for, to follow "a change waits for"; NULL: no other pool holds it up.
  */
 const char *apply_spec_waits_for(const struct managed_pool *mp);
+/* True if the spec has passed all checks in this pass, but maps a database that has to be split off
+ * first. apply_spec_end_split() then begins to write that spec, and lifts the fence. */
+bool apply_spec_awaits_split(const struct managed_pool *mp);
+void apply_spec_end_split(struct managed_pool *mp, const struct mirror_node *state);
 /* May these edits of the spec come into force during the transition? False: they are refused, or
  * their new copies have not all been asked yet. Call it in each pass until then. */
 bool apply_spec_admit_edits(struct managed_pool *mp, const struct moving_edits *e);

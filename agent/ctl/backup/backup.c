@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/change/split_change.h"
 #include "agent/ctl/backup/calls.h"
 #include "agent/ctl/backup/download.h"
 #include "agent/ctl/backup/manifest.h"
@@ -33,6 +34,12 @@ struct backup {
 	struct manifest manifest;
 };
 
+static bool is_being_split(const struct pool_view *v)
+{
+	return v->state.fenced_database > 0 ||
+	       (v->spec != NULL && split_change_find(view_pool(v), v->spec->pool) != NULL);
+}
+
 enum ctl_exit backup_read_pool(struct ctl *c, const char *pool, struct pool_views *out)
 {
 	const enum ctl_exit e = views_read(c, pool, VIEW_SPEC | VIEW_STATE, out);
@@ -48,6 +55,9 @@ enum ctl_exit backup_read_pool(struct ctl *c, const char *pool, struct pool_view
 	else if (v->next != NULL)
 		ctl_say("%s: keys are moving; wait for the end of that change: %s", pool,
 			ADVISE(SEE_TRANSITION, .pool = pool));
+	else if (is_being_split(v))
+		ctl_say("%s: a database is being split off; wait for the end of that change: %s",
+			pool, ADVISE(SEE_STATUS, .pool = pool));
 	else return CTL_OK;
 	return CTL_REFUSED;
 }
@@ -178,19 +188,25 @@ static void describe_pool(struct backup *b, const struct pool_view *v)
 					 .is_single = pool_is_single(b->pool),
 					 .redis_db = b->pool->redis_db,
 					 .spec = arena_take(a, &spec) };
-	for (uint32_t i = 0; i < b->pool->database_count; i++)
-		if (b->pool->databases[i].pool != NULL)
-			texts_add(a, &b->manifest.other_pools, b->pool->databases[i].pool);
+	for (uint32_t i = 0; i < b->pool->database_count; i++) {
+		const struct database_spec *d = &b->pool->databases[i];
+		if (d->pool != NULL)
+			*array_add(a, &b->manifest.other_pools) =
+			    (struct other_pool){ d->pool, d->number };
+	}
 }
 
 /* A key that has moved meanwhile may be in no snapshot, even if the change was aborted. */
 static void check_same_ring(struct backup *b, struct ctl *c, const struct pool_view *before)
 {
 	struct pool_views now = { 0 };
-	if (views_read(c, before->name, VIEW_STATE, &now) != CTL_OK || !now.items->has_state)
+	if (views_read(c, before->name, VIEW_SPEC | VIEW_STATE, &now) != CTL_OK ||
+	    !now.items->has_state)
 		links_fail(&b->calls.links, "it is not known whether keys have moved meanwhile");
 	else if (now.items->next != NULL || now.items->state.ring_epoch != before->state.ring_epoch)
 		links_fail(&b->calls.links, "its ring has changed meanwhile; back it up again");
+	else if (is_being_split(now.items))
+		links_fail(&b->calls.links, "a split has begun meanwhile; back it up after that");
 	views_fini(&now);
 }
 
@@ -204,7 +220,7 @@ static void print_backup(struct backup *b, const struct ctl *c)
 				 path_of(b, shard));
 	array_each (other, b->manifest.other_pools)
 		out_note("note: `databases` leads to the pool %s, which this backup does not have",
-			 *other);
+			 other->pool);
 	if (!c->json) out_line("%s: saved in %s", b->manifest.pool, b->folder);
 }
 

@@ -19,10 +19,15 @@ static const struct schema saved_shard_schema =
 	   MEMBER(version), MEMBER(data_bytes), MEMBER_LIST_OF(databases, saved_database),
 	   MEMBER(modules), MEMBER(indexes));
 #undef SELF
+#define SELF struct other_pool
+static const struct schema other_pool_schema = SCHEMA(MEMBER(pool), MEMBER(database));
+#undef SELF
+
 #define SELF struct manifest
-static const struct schema manifest_schema = SCHEMA(
-    MEMBER(format), MEMBER(pool), MEMBER(twinring), MEMBER(taken_at_ms), MEMBER(is_single),
-    MEMBER(redis_db), MEMBER(spec), MEMBER(other_pools), MEMBER_LIST_OF(shards, saved_shard));
+static const struct schema manifest_schema =
+    SCHEMA(MEMBER(format), MEMBER(pool), MEMBER(twinring), MEMBER(taken_at_ms), MEMBER(is_single),
+	   MEMBER(redis_db), MEMBER(spec), MEMBER_LIST_OF(other_pools, other_pool),
+	   MEMBER_LIST_OF(shards, saved_shard));
 #undef SELF
 
 static const char *path_in(struct arena *a, const char *folder)

@@ -30,6 +30,12 @@ struct saved_shard {
 	struct texts modules, indexes;
 };
 
+/* An entry of `databases`. A snapshot may still have old keys of that database. */
+struct other_pool {
+	const char *pool;
+	int64_t database;
+};
+
 struct manifest {
 	int64_t format;
 	const char *pool, *twinring;
@@ -37,7 +43,10 @@ struct manifest {
 	bool is_single;	  /* all databases are the pool's ... */
 	int64_t redis_db; /* ... or only this one, which clients know as 0 */
 	const char *spec; /* without secrets */
-	struct texts other_pools;
+	struct {
+		struct other_pool *items;
+		size_t count;
+	} other_pools;
 	struct {
 		struct saved_shard *items;
 		size_t count;

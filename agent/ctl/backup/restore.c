@@ -26,6 +26,8 @@ static int64_t restored_as(const struct restore *r, int64_t saved)
 {
 	const struct manifest *m = &r->manifest;
 	if (!m->is_single && saved != m->redis_db) return NOT_RESTORED; /* it is another pool's */
+	array_each (other, m->other_pools)
+		if (m->is_single && other->database == saved) return NOT_RESTORED;
 	const int64_t known = m->is_single ? saved : 0;
 	if (r->order->from == ALL_DATABASES) return known;
 	return known == r->order->from ? r->order->into : NOT_RESTORED;
@@ -45,6 +47,12 @@ static void check_database(struct restore *r, int64_t selected)
 		    "only a pool with 'distribution: single' has a database %lld. Choose one "
 		    "database with --database, and add --into 0",
 		    (long long)selected);
+	const struct database_spec *moved = pool_database(r->target->pool, (uint64_t)selected);
+	if (moved != NULL && pool_is_single(r->target->pool))
+		links_fail(&r->calls.links,
+			   "its database %u has moved to pool %s. Restore one database at a time "
+			   "with --database, and that one into pool %s with --into 0",
+			   moved->number, moved->pool, moved->pool);
 	if (selected != NOT_RESTORED)
 		target_select(r->target, (uint64_t)server_database(r, selected));
 }
@@ -123,7 +131,7 @@ static void print_counts(const struct restore *r, const struct ctl *c, const cha
 			 (unsigned long long)n->present);
 	array_each (other, r->manifest.other_pools)
 		out_note("note: `databases` led to the pool %s, which this backup does not have",
-			 *other);
+			 other->pool);
 }
 
 /* --- closing and opening the target -------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "agent/change/split_change.h"
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/open_tree.h"
@@ -13,6 +14,7 @@
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/last_good_spec.h"
 #include "agent/ctl/spec/list_mistakes.h"
+#include "agent/ctl/spec/pool_removal.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/spec/wrong_protocol.h"
 #include "agent/store/store_client.h"
@@ -26,7 +28,7 @@
 #include "common/model/pool/replication.h"
 #include "common/model/pool/secret_mask.h"
 
-enum { ASSIGNS_MAX = CTL_OPERANDS_MAX, REMOVE_ROUNDS = 10 };
+enum { ASSIGNS_MAX = CTL_OPERANDS_MAX };
 
 /* --- KEY=VALUE and --from ------------------------------------------------------------------ */
 
@@ -596,7 +598,27 @@ static enum ctl_exit remove_check_routes(struct ctl *c, const char *pool)
 	return e;
 }
 
-/* Does any other pool fail over to this one? */
+/* True if the removal of `pool` would take a database from `p`, or leave a split of `p` undone. */
+static bool needs_for_database(const struct pool_view *v, const struct pool_spec *p,
+			       const char *pool)
+{
+	if (strcmp(v->name, pool) == 0) {
+		if (split_change_find(view_pool(v), p) == NULL) return false;
+		ctl_say("%s: a split is under way; %s", pool, ADVISE(ABORT_SPLIT, .pool = pool));
+		return true;
+	}
+	for (uint32_t i = 0; i < p->database_count; i++) {
+		if (!text_eq(p->databases[i].pool, pool)) continue;
+		const bool is_pending = split_change_find(view_pool(v), p) == &p->databases[i];
+		ctl_say("database %u of pool '%s' leads to '%s'; %s", p->databases[i].number,
+			v->name, pool,
+			is_pending ? ADVISE(ABORT_SPLIT, .pool = v->name) : "change that first");
+		return true;
+	}
+	return false;
+}
+
+/* Does any other pool need this one? */
 static enum ctl_exit remove_check(struct ctl *c, const char *pool)
 {
 	struct pool_views all;
@@ -607,6 +629,7 @@ static enum ctl_exit remove_check(struct ctl *c, const char *pool)
 						   view_pool(v) };
 		for (int k = 0; k < 2 && e == CTL_OK; k++) {
 			const struct pool_spec *p = both[k];
+			if (p != NULL && needs_for_database(v, p, pool)) e = CTL_REFUSED;
 			if (p == NULL || p->failover != FAILOVER_POOL ||
 			    strcmp(p->failover_pool, pool) != 0 || strcmp(p->name, pool) == 0)
 				continue;
@@ -701,54 +724,10 @@ static void tell_listening(const char *pool, const json_t *proxies)
 
 /* --- removing ------------------------------------------------------------------------------ */
 
-/* The tombstone, and then the state that it tells of. The state may go on until the coordinator
- * sees that the spec is gone, and agents ignore a tombstone that is older than what they have in
- * force. `v`: without a spec from now on. */
-static enum ctl_exit remove_state(struct ctl *c, struct pool_view *v, bool lose)
-{
-	char path[STORE_PATH_MAX];
-	enum store_rc rc = STORE_BAD_VERSION;
-	view_path(v->name, "state", path);
-	for (int round = 0; round < REMOVE_ROUNDS && rc == STORE_BAD_VERSION; round++) {
-		struct pool_view last;
-		rc = view_read(c->client, v->name, VIEW_STATE, &last);
-		last.spec = v->spec;
-		v->spec = NULL;
-		view_fini(v);
-		*v = last;
-		if (rc != STORE_OK && rc != STORE_NO_NODE) break;
-		if (keys_are_moving(v) && !lose) {
-			ctl_say("%s: its keys have just begun to move to other servers", v->name);
-			if (round > 0) tombstone_take_back(c, v->name);
-			return CTL_CONFLICT;
-		}
-		enum ctl_exit e = tombstone_put(c, v);
-		if (e != CTL_OK) return e;
-		if (v->state_node.rc == STORE_NO_NODE) return CTL_OK;
-		rc = client_delete(c->client, path, v->state_node.stat.version);
-	}
-	return rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, path);
-}
-
-/* Spec, tombstone, the rest: stopped in between, nothing is lost, and the next run goes on. */
 static enum ctl_exit remove_pool(struct ctl *c, struct pool_view *v, bool lose, json_t *listening)
 {
-	char path[STORE_PATH_MAX];
-	enum store_rc rc = STORE_OK;
-	view_path(v->name, "spec", path);
-	if (v->spec_node.rc == STORE_OK)
-		rc = client_delete(c->client, path, v->spec_node.stat.version);
-	if (rc != STORE_OK && rc != STORE_NO_NODE) return ctl_exit_of(rc, path);
-	char *spec = xstrndup(v->spec_node.data ? v->spec_node.data : "", v->spec_node.n);
-	enum ctl_exit e = remove_state(c, v, lose);
-	if (e == CTL_CONFLICT && spec[0] != '\0')
-		client_create(c->client, path, slice_of(spec), STORE_PARENTS);
-	free(spec);
+	const enum ctl_exit e = pool_removal_run(c, v, lose);
 	if (e != CTL_OK) return e;
-	view_path(v->name, NULL, path);
-	rc = client_delete_tree(c->client, path);
-	if (rc != STORE_OK) return ctl_exit_of(rc, path);
-	operator_log(c, v->name, "pool removed", "");
 	if (c->json)
 		out_json(json_pack("{s:s, s:b, s:O}", "pool", v->name, "removed", 1, "listening",
 				   listening));

@@ -17,6 +17,7 @@ enum {
 	LINE_US = 5000000, /* without a terminal, print a line this often, and at each new phase */
 	FOLLOW_US = 10000000, /* how long to wait for hosts to apply a change that is in force */
 	LEADERLESS_US = 60000000,
+	STUCK_US = 5000000,
 	COLUMNS = 80,
 };
 
@@ -26,7 +27,9 @@ struct waiting {
 	int64_t spec_version;
 	const char *server; /* if set, wait only for the replicas of this server */
 	bool is_quiet;
-	char phase[32]; /* the phase that was printed last */
+	bool awaits_split;     /* also wait for the clean-up after a split */
+	uint64_t unblocked_us; /* when the split last needed no operator */
+	char phase[32];	       /* the phase that was printed last */
 	uint64_t told_us;
 	uint64_t led_us; /* when a coordinator was last seen */
 	/* When the pool's state was last seen valid. The wait tolerates an invalid state for a
@@ -64,6 +67,11 @@ static bool is_applied(const struct waiting *w, const struct pool_status *pool)
 	       (pool->tree.spec_in_force && pool->tree.spec_version.value >= w->spec_version);
 }
 
+static bool awaits_split(const struct waiting *w, const struct pool_status *pool)
+{
+	return pool->split != NULL && (w->awaits_split || !is_applied(w, pool));
+}
+
 static void put_list(struct texts texts, struct scratch *out)
 {
 	array_each (text, texts) scratch_printf(out, "%s%s", text > texts.items ? "; " : "", *text);
@@ -96,6 +104,11 @@ static const char *put_reason(const struct waiting *w, const struct fleet_status
 	} else if (is_moving(pool)) {
 		put_transition(w, t, out);
 		return t->paused ? "PAUSED" : "MOVING";
+	} else if (awaits_split(w, pool)) {
+		struct arena a = { 0 };
+		scratch_printf(out, "%s", split_sentence(&a, pool->split));
+		arena_fini(&a);
+		return split_phase_needs_operator(pool->split->phase) ? "WAITING" : "MOVING";
 	} else if (pool->tree.blocked_on.count > 0) {
 		scratch_puts(out, SLICE("waits for: "));
 		put_list(pool->tree.blocked_on, out);
@@ -117,6 +130,7 @@ static void tell(struct waiting *w, const struct fleet_status *report,
 {
 	struct scratch text = { 0 };
 	const char *phase = is_moving(pool) ? pool->transition->phase : "";
+	if (awaits_split(w, pool)) phase = split_phase_name(pool->split->phase);
 	const bool is_due = clock_now_us() - w->told_us >= LINE_US;
 	const bool draws = out_is_terminal() && !w->is_quiet;
 	if (!draws && !is_due && (w->is_quiet || strcmp(w->phase, phase) == 0)) return;
@@ -154,7 +168,7 @@ static bool awaits_pins(const struct pool_status *pool)
  * host cannot block the command. */
 static bool is_done(struct waiting *w, const struct pool_status *pool)
 {
-	if (is_moving(pool) || !is_applied(w, pool)) return false;
+	if (is_moving(pool) || !is_applied(w, pool) || awaits_split(w, pool)) return false;
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
 	/* The coordinator first writes the pool's state, and then its status report. In between, an
 	 * "ok" in the report still refers to the previous spec. */
@@ -204,10 +218,19 @@ static void put_decision(const struct transition_status *t, struct scratch *out)
 	put_list(t->report.way_out, out);
 }
 
+/* The cause may be a passing one, such as a call of redis-cli. */
+static bool is_split_stuck(struct waiting *w, const struct pool_status *pool)
+{
+	if (!awaits_split(w, pool) || !split_phase_needs_operator(pool->split->phase))
+		w->unblocked_us = clock_now_us();
+	return clock_now_us() - w->unblocked_us > STUCK_US;
+}
+
 /* If the wait has failed, print the reason and return true. */
 static bool has_failed(struct waiting *w, const struct pool_status *pool)
 {
 	struct scratch why = { 0 };
+	struct arena a = { 0 };
 	const struct spec_problem *rejected = pool->tree.rejected;
 	const struct spec_problem *problem = pool->tree.problem;
 	if (rejected != NULL && (!is_moving(pool) || w->server != NULL))
@@ -220,6 +243,9 @@ static bool has_failed(struct waiting *w, const struct pool_status *pool)
 		scratch_printf(&why, "no longer waiting: its state cannot be used: %s: %s",
 			       problem != NULL ? problem->where : "",
 			       problem != NULL ? problem->why : "");
+	else if (is_split_stuck(w, pool))
+		scratch_printf(&why, "no longer waiting: %s; %s", split_sentence(&a, pool->split),
+			       pool->split->help);
 	else if (awaits_operator(w, pool)) put_decision(pool->transition, &why);
 	else if (clock_now_us() - w->led_us > LEADERLESS_US)
 		scratch_puts(&why, SLICE("no longer waiting: no agent has coordinated for a "
@@ -230,6 +256,7 @@ static bool has_failed(struct waiting *w, const struct pool_status *pool)
 		ctl_say("%s: %.*s", w->pool, (int)why.n, why.p);
 	}
 	scratch_fini(&why);
+	arena_fini(&a);
 	return failed;
 }
 
@@ -276,18 +303,13 @@ static enum ctl_exit poll_pool(struct waiting *w, bool *over_out)
 	return e;
 }
 
-static enum ctl_exit wait_for(struct ctl *c, const char *pool, int64_t spec_version,
-			      const char *server, bool is_quiet)
+static enum ctl_exit wait_for(struct waiting w)
 {
-	const uint64_t now_us = clock_now_us();
-	struct waiting w = { .ctl = c,
-			     .pool = pool,
-			     .spec_version = spec_version,
-			     .server = server,
-			     .is_quiet = is_quiet || c->json,
-			     .told_us = is_quiet || c->json ? now_us : 0,
-			     .led_us = now_us,
-			     .whole_us = now_us };
+	struct ctl *c = w.ctl;
+	const char *pool = w.pool;
+	w.is_quiet |= c->json;
+	w.led_us = w.whole_us = w.unblocked_us = clock_now_us();
+	if (w.is_quiet) w.told_us = w.led_us;
 	bool over = false;
 	follow_begin();
 	enum ctl_exit e = poll_pool(&w, &over);
@@ -305,11 +327,16 @@ static enum ctl_exit wait_for(struct ctl *c, const char *pool, int64_t spec_vers
 
 enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version, bool is_quiet)
 {
-	return wait_for(c, pool, spec_version, NULL, is_quiet);
+	return wait_for((struct waiting){ c, pool, spec_version, .is_quiet = is_quiet });
 }
 
 enum ctl_exit change_wait_replicas(struct ctl *c, const char *pool, int64_t spec_version,
 				   const char *server)
 {
-	return wait_for(c, pool, spec_version, server, false);
+	return wait_for((struct waiting){ c, pool, spec_version, .server = server });
+}
+
+enum ctl_exit change_wait_split(struct ctl *c, const char *pool, int64_t spec_version)
+{
+	return wait_for((struct waiting){ c, pool, spec_version, .awaits_split = true });
 }

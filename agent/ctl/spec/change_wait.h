@@ -26,4 +26,7 @@ enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version,
 enum ctl_exit change_wait_replicas(struct ctl *c, const char *pool, int64_t spec_version,
 				   const char *server);
 
+/* As change_wait(), and then until the pool's split has ended, or needs an operator. */
+enum ctl_exit change_wait_split(struct ctl *c, const char *pool, int64_t spec_version);
+
 #endif

@@ -1,6 +1,7 @@
 #include "agent/ctl/spec/single_guard.h"
 
 #include "agent/change/single_change.h"
+#include "agent/change/split_change.h"
 #include "agent/server/primary_topology.h"
 #include "agent/view/out.h"
 #include "agent/view/redis_query.h"
@@ -56,4 +57,20 @@ bool single_guard_databases(const struct pool_view *now, const struct pool_spec 
 	redis_query_fini(&query);
 	topology_free(&primaries);
 	return allows;
+}
+
+bool single_guard_hides_database(struct ctl *c, const struct pool_view *now,
+				 const struct spec *wanted)
+{
+	const struct database_spec *d = split_change_find(view_pool(now), wanted->pool);
+	struct pool_view target = { 0 };
+	struct err_at at = { 0 };
+	if (d == NULL) return false;
+	view_read(c->client, d->pool, VIEW_SPEC, &target);
+	/* Without a spec of that pool, the coordinator waits for one. */
+	const bool hides =
+	    target.spec != NULL && !split_change_is_valid(view_pool(now), wanted, target.spec, &at);
+	if (hides) out_note("%s: %s", now->name, at.why);
+	view_fini(&target);
+	return hides;
 }

@@ -27,4 +27,9 @@ bool single_guard_neighbours(const struct pool_views *all, const struct pool_vie
 bool single_guard_databases(const struct pool_view *now, const struct pool_spec *wanted,
 			    struct err_at *why_out);
 
+/* True if `wanted` maps a database to a pool that was not made for a split, so that the keys of
+ * that database would be unreachable. Prints that on stderr. */
+bool single_guard_hides_database(struct ctl *c, const struct pool_view *now,
+				 const struct spec *wanted);
+
 #endif

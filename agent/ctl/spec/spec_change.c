@@ -680,6 +680,8 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 	draft_tell_indexes(d, wanted);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
 	if (e != CTL_OK) return e;
+	if (!d->change->is_split && single_guard_hides_database(c, d->now, wanted))
+		d->cost.kind = COST_UNREACHABLE;
 	const bool has_dangers = draft_tell_dangers(c, d, wanted);
 	if (has_dangers && !lose) {
 		ctl_say("%s: to accept that, add --lose-keys", d->now->name);

@@ -20,7 +20,7 @@ struct label_keeper {
 	struct epoch_mark *task;
 	struct io_timer again;
 	char about[200]; /* the ring, the epochs ... that the last task was for */
-	uint64_t due_us;
+	uint64_t due_us, ring_epoch;
 	bool store, ended;
 	bool closes, has_closed;  /* connections: the last task; some task for `about` */
 	bool cleans, has_cleaned; /* the last task is EPOCH_CLEAN; it has succeeded */
@@ -140,12 +140,18 @@ void label_keeper_run(struct label_keeper *k, const struct label_keeper_plan *pl
 	k->has_cleaned &= strcmp(about, k->about) == 0;
 	memcpy(k->about, about, sizeof(about));
 	k->store = plan->store;
+	k->ring_epoch = plan->state->ring_epoch;
 	keeper_begin(k, plan);
 }
 
 bool label_keeper_has_labelled(const struct label_keeper *k)
 {
 	return k->store && k->ended && !k->why[0];
+}
+
+bool label_keeper_has_closed(const struct label_keeper *k, uint64_t ring_epoch)
+{
+	return k->has_closed && k->ring_epoch == ring_epoch;
 }
 
 const char *label_keeper_conflict(const struct label_keeper *k)

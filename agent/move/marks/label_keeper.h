@@ -44,6 +44,9 @@ void label_keeper_run(struct label_keeper *k, const struct label_keeper_plan *pl
 const char *label_keeper_conflict(const struct label_keeper *k);
 /* True if the last run has found or written the label on every server of a store. */
 bool label_keeper_has_labelled(const struct label_keeper *k);
+/* True if the label of this ring epoch is written, and the connections of `spared` alone are left.
+ */
+bool label_keeper_has_closed(const struct label_keeper *k, uint64_t ring_epoch);
 /* Sets *k to NULL; NULL is a no-op. */
 void label_keeper_free(struct label_keeper **k);
 

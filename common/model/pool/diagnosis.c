@@ -426,3 +426,14 @@ const char *diagnosis_of_shard(struct arena *a, const struct diagnosis_context *
 	else help_fault(&p, &(struct pool_fault){ .error = fault_name(f) });
 	return patient_end(&p);
 }
+
+const char *diagnosis_of_old_keys(struct arena *a, const struct diagnosis_context *context,
+				  const char *address, uint32_t database)
+{
+	const struct pool_spec *ring = context->pool;
+	struct patient p = patient_of(a, context, ring != NULL ? ring->servers->ring_name : "");
+	turn_to(&p, address);
+	p.names.number = database;
+	advise(&p, ADVICE_FLUSH_OLD_KEYS);
+	return patient_end(&p);
+}

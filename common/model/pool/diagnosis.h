@@ -48,4 +48,8 @@ bool diagnosis_is_outdated(const struct diagnosis_context *context, const struct
 const char *diagnosis_of_shard(struct arena *a, const struct diagnosis_context *context,
 			       const struct shard_status *shard);
 
+/* Advice on the keys that a split has left in this database of the primary at `address`. */
+const char *diagnosis_of_old_keys(struct arena *a, const struct diagnosis_context *context,
+				  const char *address, uint32_t database);
+
 #endif

@@ -1,5 +1,6 @@
 #include "common/model/status/pool_status.h"
 
+#include "common/model/pool/advice.h"
 #include "common/model/pool/origin.h"
 
 const char *const spec_state_words[] = {
@@ -86,6 +87,7 @@ const struct schema pool_status_schema = SCHEMA(
 	MEMBER_OF(tree, tree_facts, .key = WHOLE_VALUE, ONLY_IF(is_from_tree)),
 	MEMBER(coordinator_silent, .if_empty = OMITTED),
 	MEMBER_OF(transition, transition_status),
+	MEMBER_OF(split, split_status, .if_empty = OMITTED),
 	MEMBER_LIST_OF(faults, pool_fault),
 	MEMBER(failed_percent, .is_figure = true, .if_empty = AS_NULL),
 	MEMBER_LIST_OF(ejected, ejected_server),
@@ -159,10 +161,22 @@ static const char *help_for_ejection(struct arena *a, const struct diagnosis_con
 	return fault.help;
 }
 
+static const char *help_for_split(struct arena *a, const struct diagnosis_context *context,
+				  const struct split_status *s)
+{
+	if (s->phase == SPLIT_KEPT)
+		return diagnosis_of_old_keys(a, context, text_or(s->primary, ""),
+					     (uint32_t)s->database);
+	return split_phase_needs_operator(s->phase)
+		   ? arena_text(a, ADVISE(ABORT_SPLIT, .pool = context->name))
+		   : NULL;
+}
+
 void pool_status_diagnose(struct arena *a, struct pool_status *p,
 			  const struct diagnosis_context *context)
 {
 	if (context->pool != NULL) p->restoring = arena_text(a, context->pool->restoring);
+	if (p->split != NULL) p->split->help = help_for_split(a, context, p->split);
 	array_each (fault, p->faults) diagnosis_add(a, context, fault);
 	array_each (e, p->ejected)
 		if (!e->by_hand) e->help = help_for_ejection(a, context, e);

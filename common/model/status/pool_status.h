@@ -15,6 +15,7 @@
 #include "common/model/pool/replication.h"
 #include "common/model/status/cluster_report.h"
 #include "common/model/status/gutter_report.h"
+#include "common/model/status/split_status.h"
 #include "common/model/status/transition_status.h"
 #include "common/model/status/verdict.h"
 #include "common/model/usage/slow_server.h"
@@ -114,6 +115,7 @@ struct pool_status {
 	struct tree_facts tree;
 	bool coordinator_silent;
 	struct transition_status *transition;
+	struct split_status *split;
 	const char *restoring; /* the pool's option */
 
 	struct pool_faults faults;

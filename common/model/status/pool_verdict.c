@@ -380,6 +380,23 @@ static void find_moving(struct judgement *j)
 		say_transition(j, j->p->transition);
 }
 
+static void say_split(struct judgement *j)
+{
+	begin_problem(j, 0, j->p->split->help);
+	say(j, "%s", split_sentence(j->a, j->p->split));
+	say_if_set(j, j->p->split->help);
+}
+
+static void find_split(struct judgement *j)
+{
+	if (j->p->split != NULL && !split_phase_needs_operator(j->p->split->phase)) say_split(j);
+}
+
+static void find_stuck_split(struct judgement *j)
+{
+	if (j->p->split != NULL && split_phase_needs_operator(j->p->split->phase)) say_split(j);
+}
+
 static void find_silent_coordinator(struct judgement *j)
 {
 	if (!j->p->coordinator_silent) return;
@@ -390,7 +407,7 @@ static void find_silent_coordinator(struct judgement *j)
 /* During a transition, its obstacles say what this and the next three conditions would say. */
 static void find_waiting_for_hosts(struct judgement *j)
 {
-	if (j->p->transition != NULL) return;
+	if (j->p->transition != NULL || j->p->split != NULL) return;
 	array_each (text, j->p->tree.blocked_on) {
 		say_problem(j, NULL);
 		say(j, "a change waits for %s%s", strchr(*text, ' ') == NULL ? "host " : "", *text);
@@ -409,7 +426,8 @@ static void find_new(struct judgement *j)
 {
 	if (j->p->transition != NULL || j->p->state != SPEC_NEW) return;
 	say_problem(j, NULL);
-	say(j, "not in force yet%s", j->p->warnings.count > 0 ? "" : ": no agent has picked it up");
+	const bool has_reason = j->p->warnings.count > 0 || j->p->tree.blocked_on.count > 0;
+	say(j, "not in force yet%s", has_reason ? "" : ": no agent has picked it up");
 }
 
 static void find_unapplied(struct judgement *j)
@@ -417,7 +435,7 @@ static void find_unapplied(struct judgement *j)
 	const struct pool_status *p = j->p;
 	/* After a transition, the coordinator's report says "moving" for another moment. */
 	const bool is_waiting = p->state == SPEC_WAITING || p->state == SPEC_MOVING;
-	if (p->transition != NULL) return;
+	if (p->transition != NULL || p->split != NULL) return;
 	if (p->state != SPEC_PENDING && !(is_waiting && p->tree.blocked_on.count == 0)) return;
 	say_problem(j, NULL);
 	say(j, "the latest change has not been picked up yet");
@@ -514,6 +532,8 @@ static const struct condition {
 	{ find_rack_gaps, WORD_AT_RISK, RANK_AT_RISK },
 
 	{ find_silent_coordinator, WORD_WAITING, RANK_CHANGING },
+	{ find_split, WORD_MOVING, RANK_CHANGING },
+	{ find_stuck_split, WORD_WAITING, RANK_CHANGING },
 	{ find_waiting_for_hosts, WORD_WAITING, RANK_CHANGING },
 	{ find_aborted, WORD_ABORTED, RANK_CHANGING },
 	{ find_new, WORD_NEW, RANK_CHANGING },

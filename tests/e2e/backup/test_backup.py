@@ -40,7 +40,8 @@ def test_the_manifest_has_no_secret_and_names_other_pools(world):
     said = store.warnings("--secrets", "backup", "p", folder)
     text = (folder / "manifest.json").read_text()
     assert "hunter-2" not in text and hashed not in text and "auth" in manifest_of(folder)["spec"]
-    assert "the pool other" in said and manifest_of(folder)["other_pools"] == ["other"]
+    assert "the pool other" in said
+    assert manifest_of(folder)["other_pools"] == [{"pool": "other", "database": 1}]
 
 
 def test_what_cannot_be_saved_is_refused(world):

@@ -355,7 +355,8 @@ def test_row_78_a_restarted_server_pauses_it(world, plane):
 
 FAILPOINTS = [line.split('"')[1] for line in
               (env.ROOT / "common/base/failpoint.def").read_text().splitlines()
-              if line.startswith("FAILPOINT(") and '"promotion: ' not in line]
+              if line.startswith("FAILPOINT(") and '"promotion: ' not in line
+              and '"split: ' not in line]
 ON_THE_WAY_BACK = {"back before", "back after", "return before", "return after", "wish granted"}
 ONLY_IN_CACHES = ["sweep begins", "sweep done"]
 # Those that `make check-more` tries; the rest is for check-long.

@@ -27,6 +27,7 @@ extern const char lua_survey_names[], lua_try_commands[], lua_label_put[], lua_e
 
 /* Primaries */
 extern const char lua_primary_count[], lua_primary_mark[], lua_progress_incr[];
+extern const char lua_flush_range[];
 
 /* Clients' commands */
 extern const char lua_flush_store[], lua_flush_databases[], lua_get_in_database[];

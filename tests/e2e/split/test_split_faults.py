@@ -1,0 +1,132 @@
+"""A split meets the death of the coordinator, failovers and restarts."""
+
+import pytest
+
+from harness.env import wait_for
+from list_writers import ListWriters
+from split_site import FAILED, KEYS, N, REFUSED, SplitSite, key_counts
+
+
+def loaded_site(world, **options):
+    site = SplitSite(world, **options)
+    writers = ListWriters(world, site.proxies, N)
+    writers.wait_writes()
+    return site, writers
+
+
+@pytest.mark.parametrize("failpoint", ["split fenced", "split detached", "split cut",
+                                       "split mapped", "split flushes"])
+def test_a_successor_finishes_the_split(world, failpoint):
+    site, writers = loaded_site(world)
+    site.die_at(failpoint)
+    site.agent.launch()
+    site.check_moved()
+    writers.check()
+
+
+@pytest.mark.parametrize("failpoint", ["split fenced", "split detached", "split cut"])
+def test_an_abort_lifts_the_fence(world, failpoint):
+    site, writers = loaded_site(world)
+    site.die_at(failpoint)
+    abort = site.begin_ctl("split", "abort", "p")
+    wait_for(lambda: "split aborted" in abort.said(), 30, "the spec to be written")
+    site.agent.launch()
+    assert abort.exit_code() == 0, abort.said()
+    writers.check()
+    site.check_stayed()
+    assert [key_counts(redis) for redis in site.new] == [{}, {}]
+
+
+def test_an_abort_comes_too_late(world):
+    site, writers = loaded_site(world)
+    site.die_at("split mapped")
+    assert "only goes forward" in site.fails(REFUSED, "split", "abort", "p")
+    site.agent.launch()
+    site.check_moved()
+    writers.check()
+
+
+@pytest.mark.parametrize("moment", ["copying", "split fenced", "split cut", "split mapped"])
+def test_the_old_primary_dies(world, moment):
+    site, writers = loaded_site(world, old=3)
+    if moment == "copying":
+        site.begin_held()
+    else:
+        site.die_at(moment)
+    site.old_primary().kill()
+    site.release_copy()
+    if moment != "copying":
+        site.agent.launch()
+    site.check_moved()
+    writers.check()
+
+
+def test_the_copied_replica_is_promoted(world):
+    site, writers = loaded_site(world)
+    site.begin_held()
+    with site.old[0].client() as foreign:  # keeps the split from switching
+        foreign.resp("SELECT", N)
+        site.release_copy()
+        site.wait_report("blocked")
+        site.ctl("promote", "p", "s0", site.old[1].text, "--wait")
+    site.check_moved()
+    writers.check()
+    assert site.old_primary() is site.old[1]
+
+
+@pytest.mark.parametrize("moment", ["copying", "split fenced", "split detached"])
+def test_a_restart_before_the_cut_begins_the_copy_again(world, moment):
+    site, writers = loaded_site(world)
+    if moment == "copying":
+        site.begin_held()
+    else:
+        site.die_at(moment)
+    site.new[0].restart()
+    site.release_copy()
+    if moment != "copying":
+        site.agent.launch()
+    site.check_moved()
+    writers.check()
+
+
+@pytest.mark.parametrize("new", [1, 2])
+def test_a_restart_just_after_the_cut_aborts_the_split(world, new):
+    site, writers = loaded_site(world, new=new)
+    site.die_at("split cut")
+    site.new[0].restart()
+    site.agent.launch()
+    said = site.fails(FAILED, *site.split_words("--wait"))
+    assert "has restarted. Nothing is lost" in said and "twinringctl split abort p" in said
+    writers.check()
+    site.ctl("split", "abort", "p")
+    site.check_stayed()
+
+
+def test_the_new_primary_dies_after_the_switch(world):
+    site, writers = loaded_site(world, new=3)
+    site.die_at("split mapped")
+    site.new[0].kill()
+    site.agent.launch()
+    site.check_moved()
+    writers.check()
+
+
+def test_the_old_keys_stay_if_the_new_pool_has_lost_its_own(world):
+    site = SplitSite(world, new=1)
+    site.die_at("split mapped")
+    site.new[0].restart()
+    site.agent.launch()
+    said = site.fails(FAILED, *site.split_words("--wait"))
+    assert "pool new has restarted, and may have lost keys, so the old keys are kept" in said
+    assert key_counts(site.old_primary())[N] == len(KEYS)
+
+
+def test_the_old_keys_stay_until_the_new_pool_has_saved(world):
+    site = SplitSite(world, new=1)
+    site.die_at("split mapped")
+    site.new[0].call("ACL", "SETUSER", "default", "-bgsave")
+    site.agent.launch()
+    site.wait_report("kept", "cannot write a snapshot")
+    assert key_counts(site.old_primary())[N] == len(KEYS)
+    site.new[0].call("ACL", "SETUSER", "default", "+bgsave")
+    site.check_moved()
