@@ -23,17 +23,6 @@ static int64_t spec_id(const struct pool_view *v)
 	return v->spec_node.stat.mzxid;
 }
 
-/* The coordinator does nothing for a spec whose text is the one that it applied last. */
-static bool spec_is_in_force(const struct pool_view *v)
-{
-	char sum[sizeof(v->state.spec_sum)];
-	if (!v->has_state || v->spec_node.rc != STORE_OK) return false;
-	pool_state_spec_sum((struct slice){ v->spec_node.data, v->spec_node.n }, sum);
-	const bool has_dns = view_has_dns(v);
-	return v->state.spec_version == (uint64_t)spec_id(v) ||
-	       strncmp(sum, v->state.spec_sum, has_dns ? DNS_SUM_TEXT_CHARS : sizeof(sum)) == 0;
-}
-
 static bool is_about_spec(const struct coordinator_report *report, const struct pool_view *v)
 {
 	return report->spec_version.is_known && report->spec_version.value == spec_id(v);
@@ -105,7 +94,7 @@ static struct tree_facts facts_of(struct arena *a, const struct pool_view *v,
 		.step = { v->has_state, s->step },
 		.reported_version = report->spec_version,
 		.ring = v->has_state ? arena_text(a, s->ring) : "",
-		.spec_in_force = spec_is_in_force(v),
+		.spec_in_force = view_spec_is_in_force(v),
 		.is_step_reported =
 		    v->has_state && report->epoch == (int64_t)s->epoch && report->step == s->step,
 		.aborted = v->has_state && s->undone[0] != '\0',

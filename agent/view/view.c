@@ -149,10 +149,19 @@ bool view_lacks_init(struct store_client *c)
 	return lacks;
 }
 
+bool view_spec_is_in_force(const struct pool_view *v)
+{
+	char sum[sizeof(v->state.spec_sum)];
+	if (!v->has_state || v->spec_node.rc != STORE_OK) return false;
+	pool_state_spec_sum((struct slice){ v->spec_node.data, v->spec_node.n }, sum);
+	const bool has_dns = view_has_dns(v);
+	return v->state.spec_version == (uint64_t)v->spec_node.stat.mzxid ||
+	       strncmp(sum, v->state.spec_sum, has_dns ? DNS_SUM_TEXT_CHARS : sizeof(sum)) == 0;
+}
+
 bool view_spec_is_applied(const struct pool_view *v)
 {
-	return v->spec != NULL && view_goal(v) != NULL &&
-	       v->state.spec_version == (uint64_t)v->spec_node.stat.mzxid;
+	return v->spec != NULL && view_goal(v) != NULL && view_spec_is_in_force(v);
 }
 
 bool view_has_dns(const struct pool_view *v)

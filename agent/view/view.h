@@ -63,6 +63,8 @@ const struct pool_spec *view_goal(const struct pool_view *v);
  * no policy, or it cannot be read. */
 struct spec *view_read_policy(struct store_client *c, const char *pool,
 			      const struct pool_state *state);
+/* True if the spec has the text that was applied last, for which the coordinator does nothing. */
+bool view_spec_is_in_force(const struct pool_view *v);
 /* True if the spec is valid, and the coordinator has applied it. The options that it omits then
  * have their values in force. */
 bool view_spec_is_applied(const struct pool_view *v);

@@ -48,15 +48,18 @@ struct split {
 
 	/* split_copy.c */
 	struct split_mark recent_write;
+	uint64_t linked_us; /* since when all instances are connected; 0: one is not */
 	uint64_t undone_us; /* since when the split is being undone */
 
 	/* split_switch.c */
 	struct split_attempt attempt;
 	uint32_t failure_count;
 	uint64_t retry_us;
+	uint64_t due_us; /* since when only a new list of clients is missing for the fence */
 	char failure[REPORT_WHY_SIZE]; /* why the fence was last lifted */
 
 	/* split_cleanup.c */
+	uint64_t cleaning_us;	       /* when this coordinator began the clean-up */
 	uint64_t saved_s;	       /* the target's last snapshot before the clean-up */
 	uint64_t asked_us, flushed_us; /* when the last BGSAVE, and the last flush, was sent */
 };

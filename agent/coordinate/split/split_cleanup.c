@@ -5,6 +5,8 @@
 #include "common/base/mutation.h"
 
 enum { FRESH_US = 1000000, ASK_AGAIN_US = 2000000, KEPT_POLL_MS = 500 };
+/* The fence has disconnected clients without a proxy. They get this long to show up again. */
+enum { RECONNECT_US = 1000000 };
 
 static bool may_ask(struct split *s)
 {
@@ -70,8 +72,9 @@ void split_cleanup_run(struct split *s)
 	const uint64_t now_us = clock_now_us();
 	char why[REPORT_WHY_SIZE];
 	if (s->phase != SPLIT_CLEANING && s->phase != SPLIT_KEPT)
-		split_say(s, SPLIT_CLEANING, "waiting for the primary of pool %s", s->mp->name);
+		split_say(s, SPLIT_CLEANING, "its old keys are about to be deleted");
 	s->percent = 100;
+	if (s->cleaning_us == 0) s->cleaning_us = now_us;
 	if (s->primary == NULL) return;
 	split_instance_poll(s->primary, s->phase == SPLIT_KEPT ? KEPT_POLL_MS : SPLIT_POLL_MS,
 			    now_us - SPLIT_LIST_EVERY_US);
@@ -84,7 +87,8 @@ void split_cleanup_run(struct split *s)
 		split_node_delete(&s->node);
 	} else if (!split_survey_has_only_proxies(&s->primary->survey, why)) {
 		split_say(s, SPLIT_KEPT, "the old keys are kept, because %.500s", why);
-	} else if (is_target_safe(s) && s->primary->surveyed_us > s->flushed_us) {
+	} else if (is_target_safe(s) && s->primary->surveyed_us > s->flushed_us &&
+		   s->primary->listed_us > s->cleaning_us + RECONNECT_US) {
 		failpoint("split flushes");
 		split_say(s, SPLIT_CLEANING, "deleting the old keys at %s",
 			  s->primary->instance.address);

@@ -8,7 +8,10 @@
 
 enum {
 	FRESH_US = 2000000,
-	IN_SYNC_US = 500000,	 /* an instance that gets a write so soon is in sync */
+	IN_SYNC_US = 500000, /* an instance that gets a write so soon is in sync */
+	/* After a full sync, Redis sends no writes until the next acknowledgement, which takes up
+	 * to a second. That second must not fall into the pause. */
+	SETTLE_US = 1200000,
 	UNDO_WAIT_US = 10000000, /* for an instance that does not answer */
 };
 
@@ -142,7 +145,9 @@ static bool is_in_sync(struct split *s, const char *upstream)
 	if (late == NULL && !split_instance_follows(s->instances[0], upstream))
 		late = s->instances[0];
 	if (late != NULL) say_late(s, late, upstream);
-	return late == NULL;
+	if (late != NULL && !late->instance.view.role.is_linked) s->linked_us = 0;
+	else if (late == NULL && s->linked_us == 0) s->linked_us = clock_now_us();
+	return late == NULL && clock_now_us() > s->linked_us + SETTLE_US;
 }
 
 bool split_copy_run(struct split *s)

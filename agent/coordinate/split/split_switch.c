@@ -65,15 +65,23 @@ static const char *find_unready_host(const struct split *s, const struct barrier
 void split_switch_fence(struct split *s, const struct split_pass *pass)
 {
 	const char *host = find_unready_host(s, pass->barrier);
-	if (clock_now_us() < s->retry_us) {
+	const uint64_t now_us = clock_now_us();
+	if (now_us < s->retry_us) {
 		split_say(s, SPLIT_COPYING,
 			  "in sync; the switch is tried again soon, after: %.500s", s->failure);
-	} else if (host != NULL) {
-		split_say(s, SPLIT_COPYING, "in sync; waiting for agent %s", host);
-	} else {
-		s->mp->failpoint_after = "split fenced";
-		write_fence(s, pass, s->plan.database);
+		return;
 	}
+	split_say(s, SPLIT_COPYING, "in sync%s%s", host != NULL ? "; waiting for agent " : "",
+		  text_or(host, ""));
+	if (host != NULL) return;
+	/* The fence disconnects a client without a proxy, so look for one just before. */
+	if (now_us > s->due_us + SPLIT_LIST_EVERY_US) s->due_us = now_us;
+	if (s->primary->listed_us < s->due_us) {
+		split_instance_poll(s->primary, FAST_POLL_MS, s->due_us);
+		return;
+	}
+	s->mp->failpoint_after = "split fenced";
+	write_fence(s, pass, s->plan.database);
 }
 
 static struct split_attempt *attempt_of(struct split *s)

@@ -116,7 +116,8 @@ def test_a_pool_with_only_database_0_gives_up_single(world):
 
 def test_logins_carry_over(world, monkeypatch):
     monkeypatch.setenv("TWINRING_PASSWORD_A", "secret")
-    made = world.redis(4, options=NO_DELAY, user="ring", password="secret")
+    user = ["--user", "ring", "on", ">secret", "~*", "&*", "+@all"]
+    made = world.redis(4, options=[*NO_DELAY, *user], password="other")
     site = SplitSite(world, made[:2], made[2:], login=("app", "word"),
                      auth={"user": "ring", "password_env": "TWINRING_PASSWORD_A"},
                      redis_users={"app": f"on #{hashlib.sha256(b'word').hexdigest()} ~key-* +@all"})

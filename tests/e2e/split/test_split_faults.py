@@ -81,6 +81,7 @@ def test_a_restart_before_the_cut_begins_the_copy_again(world, moment):
         site.begin_held()
     else:
         site.die_at(moment)
+    site.new[0].kill()
     site.new[0].restart()
     site.release_copy()
     if moment != "copying":
@@ -93,6 +94,7 @@ def test_a_restart_before_the_cut_begins_the_copy_again(world, moment):
 def test_a_restart_just_after_the_cut_aborts_the_split(world, new):
     site, writers = loaded_site(world, new=new)
     site.die_at("split cut")
+    site.new[0].kill()
     site.new[0].restart()
     site.agent.launch()
     said = site.fails(FAILED, *site.split_words("--wait"))
@@ -114,6 +116,7 @@ def test_the_new_primary_dies_after_the_switch(world):
 def test_the_old_keys_stay_if_the_new_pool_has_lost_its_own(world):
     site = SplitSite(world, new=1)
     site.die_at("split mapped")
+    site.new[0].kill()
     site.new[0].restart()
     site.agent.launch()
     said = site.fails(FAILED, *site.split_words("--wait"))
