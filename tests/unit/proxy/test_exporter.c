@@ -25,10 +25,10 @@ static void process(void *ctx, struct stats_process *out)
 	*out = state;
 }
 
-static json_t *describe(void *ctx, const json_t *traffic, const json_t *last)
+static json_t *describe(void *ctx, const struct page_traffic *traffic, struct share_cache *shares)
 {
-	(void)ctx;
-	return json_pack("{s:O, s:b}", "traffic", traffic, "again", last != NULL);
+	(void)ctx, (void)shares;
+	return json_pack("{s:O, s:b}", "traffic", traffic->document, "rates", traffic->has_rates);
 }
 
 static void setup(void)
@@ -168,7 +168,7 @@ START_TEST(the_web_page)
 	ck_assert_ptr_nonnull(strstr(GET("/page.js"), "Content-Type: text/javascript"));
 	ck_assert_ptr_nonnull(strstr(GET("/page.css"), "Content-Type: text/css"));
 	for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
-		ck_assert_msg(strstr(status_by(ours[i]), "{\"traffic\":{},\"again\":false}"),
+		ck_assert_msg(strstr(status_by(ours[i]), "{\"traffic\":{},\"rates\":false}"),
 			      "%s: %s", ours[i], text);
 	s = status_by("attacker.example:9150");
 	ck_assert_int_eq(strncmp(s, "HTTP/1.1 403 ", 13), 0);
@@ -180,12 +180,12 @@ END_TEST
 START_TEST(a_page_that_nobody_looks_at_is_freed)
 {
 	ck_assert_int_eq(listen_on(EXPORTER_HTTP, "127.0.0.1:0"), ERR_NONE);
-	ck_assert_ptr_nonnull(strstr(status_by("localhost"), "\"again\":false"));
+	ck_assert_ptr_nonnull(strstr(status_by("localhost"), "\"rates\":false"));
 	const uint64_t now_us = clock_now_us();
 	ck_assert(!exporter_forget_page(server, now_us));
 	ck_assert(exporter_forget_page(server, now_us + 30000000));
 	ck_assert(!exporter_forget_page(server, now_us + 30000000));
-	ck_assert_ptr_nonnull(strstr(status_by("localhost"), "\"again\":false"));
+	ck_assert_ptr_nonnull(strstr(status_by("localhost"), "\"rates\":false"));
 }
 END_TEST
 
