@@ -106,6 +106,7 @@ static void write_options(struct pool_pass *p)
 static void ask_barrier(struct pool_pass *p)
 {
 	barrier_ask(p->mp, &p->barrier);
+	p->mp->is_heard = p->barrier.heard;
 }
 
 /* Decide which servers are ejected, and which return. This also runs while a new spec is refused,

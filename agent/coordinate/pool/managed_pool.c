@@ -750,7 +750,7 @@ void managed_pool_forget(struct managed_pool *mp)
 	unused_forget(mp);
 	topology_free(&mp->next_body);
 	address_set_fini(&mp->next_addresses);
-	mp->is_at_rest = false;
+	mp->is_at_rest = mp->is_heard = false;
 	mirror_notes_fini(&mp->notes);
 	mp->failpoint_after = NULL;
 	mp->delete_wish_after = false;

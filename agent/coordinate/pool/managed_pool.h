@@ -154,6 +154,7 @@ struct managed_pool {
 	/* Written by pool_pass.c. A pool at rest gets a turn only when it has news. */
 	bool is_at_rest;
 	struct mirror_notes notes; /* what its last turn has read */
+	bool is_heard;		   /* all agents with a session have acknowledged its state */
 	uint64_t due_us;	   /* it wants a turn then; 0: it does not */
 
 	bool put_back; /* written by newer.c: the state is one that the tree had lost, and not every

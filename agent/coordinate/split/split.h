@@ -72,10 +72,10 @@ struct split_pass {
 };
 
 /* Set the report. The beginning of a phase that needs an operator is also logged. */
-[[gnu::format(printf, 3, 4)]] void split_say(struct split *s, enum split_phase phase,
-					     const char *format, ...);
+void split_say(struct split *s, enum split_phase phase, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* Write an event to the pool's log. */
-[[gnu::format(printf, 2, 3)]] void split_announce(struct split *s, const char *format, ...);
+void split_announce(struct split *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* The source by its ring in force. */
 const struct pool_spec *split_source(const struct split *s);

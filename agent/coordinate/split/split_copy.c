@@ -164,7 +164,8 @@ bool split_copy_run(struct split *s)
 			split_say(s, SPLIT_BLOCKED, "%s", why);
 			return false;
 		}
-		if (!instance->instance.view.is_loading)
+		if (!instance->instance.view.is_loading &&
+		    !split_instance_give_events(instance, s->primary->events))
 			split_instance_follow(instance, i == 0 ? upstream : s->plan.instances[0]);
 	}
 	if (!is_in_sync(s, upstream)) return false;

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "agent/promote/sync_rights.h"
+#include "agent/server/redis_settings.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/lua/scripts.h"
@@ -57,6 +59,14 @@ static void on_clients(void *ctx, const struct server_answer *a)
 		s->listed_us = s->polled_us;
 }
 
+static void on_events(void *ctx, const struct server_answer *a)
+{
+	struct split_instance *s = ctx;
+	if (a->why != NULL || resp_is_error(a->bytes)) return;
+	const struct slice flags = resp_text(resp_member(a->bytes, SLICE(REDIS_EVENTS_SETTING)));
+	snprintf(s->events, sizeof(s->events), "%.*s", (int)flags.n, flags.n > 0 ? flags.p : "");
+}
+
 void split_instance_poll(struct split_instance *s, uint32_t every_ms, uint64_t list_after_us)
 {
 	const uint64_t now_us = clock_now_us();
@@ -64,8 +74,10 @@ void split_instance_poll(struct split_instance *s, uint32_t every_ms, uint64_t l
 	managed_pool_run_in(s->mp, every_ms);
 	if (conn == NULL || now_us < s->polled_us + (every_ms * 1000ULL)) return;
 	s->polled_us = now_us;
-	if (s->listed_us < list_after_us)
+	if (s->listed_us < list_after_us) {
+		server_conn_command(conn, on_events, s, "CONFIG", "GET", REDIS_EVENTS_SETTING);
 		server_conn_command(conn, on_clients, s, "CLIENT", "LIST");
+	}
 	server_conn_command(conn, on_info, s, "INFO");
 	replica_link_ask(s->link);
 }
@@ -126,6 +138,10 @@ void split_instance_follow(struct split_instance *s, const char *address)
 	/* This also ends a handshake, which Redis 7.0 needs before it gets another login. */
 	batch_add(&b, "REPLICAOF", "127.0.0.1", "0");
 	batch_add(&b, "CONFIG", "SET", "replica-serve-stale-data", "yes");
+	/* An earlier pool may have left the instance paused, or closed to replicas. */
+	batch_add(&b, "CLIENT", "UNPAUSE");
+	sync_rights_give_back(replica_link_user_rules(s->link), text_or(s->login.user, "default"),
+			      &b);
 	if (s->instance.view.flushes_before_load)
 		batch_add(&b, "CONFIG", "SET", "repl-diskless-load", "disabled");
 	if (address != NULL && replica_spec_parse(address, &master) == NULL) {
@@ -135,6 +151,20 @@ void split_instance_follow(struct split_instance *s, const char *address)
 		replica_spec_fini(&master);
 	}
 	send_batch(s, STEP_FOLLOW, &b);
+}
+
+bool split_instance_give_events(struct split_instance *s, const char *events)
+{
+	struct batch b = { 0 };
+	if (events[0] == '\0' ||
+	    (strcmp(s->events, events) == 0 && instance_is(&s->instance, s->events_process)))
+		return false;
+	snprintf(s->events, sizeof(s->events), "%s", events);
+	snprintf(s->events_process, sizeof(s->events_process), "%.40s",
+		 s->instance.view.role.process);
+	batch_add(&b, "CONFIG", "SET", REDIS_EVENTS_SETTING, events);
+	send_batch(s, STEP_ADJUST, &b);
+	return true;
 }
 
 /* A script, because a SELECT that fails must not be followed by a flush. */

@@ -13,13 +13,18 @@
 #include "agent/coordinate/pool/managed_pool.h"
 #include "agent/promote/split_survey.h"
 
+enum { SPLIT_EVENTS_SIZE = 40 };
+
 struct split_instance {
 	struct instance instance;
 	struct split_survey survey;
 	/* When the INFO and the CLIENT LIST in `survey` were asked for. 0: never. */
 	uint64_t surveyed_us, listed_us;
 
+	char events[SPLIT_EVENTS_SIZE]; /* its notify-keyspace-events; read with CLIENT LIST */
+
 	/* Private. */
+	char events_process[INSTANCE_PROCESS_SIZE]; /* the run_id that was given `events` */
 	struct managed_pool *mp;
 	struct replica_link *link;
 	struct server_login login;
@@ -42,6 +47,9 @@ bool split_instance_is_ready(const struct split_instance *s, uint64_t since_us);
 /* Replicate from `address`, unless it does already. NULL: detach. */
 void split_instance_follow(struct split_instance *s, const char *address);
 bool split_instance_follows(const struct split_instance *s, const char *address);
+
+/* Subscribers must go on getting keyspace notifications. False: the instance has these already. */
+bool split_instance_give_events(struct split_instance *s, const char *events);
 
 enum split_keep { SPLIT_KEEP_DATABASE, SPLIT_KEEP_NOTHING };
 

@@ -231,9 +231,13 @@ void split_switch_map(struct split *s, const struct split_pass *pass)
 		if (target != NULL) managed_pool_run_in(target, 0);
 	}
 	split_say(s, SPLIT_SWITCHING, "waiting until pool %s is ready", s->plan.pool);
+	/* A proxy that gets the mapping before it has subscribed at the target has to disconnect
+	 * its subscribers. That is not worth an abort. */
+	const bool is_known =
+	    target != NULL && (target->is_heard || now_us > a->cut_us + ACKNOWLEDGE_US);
 	if (first->instance.is_answering && !instance_is(&first->instance, s->plan.process)) {
 		split_switch_lift(s, pass, "%s has restarted", s->plan.instances[0]);
-	} else if (is_target_ready(s, target) &&
+	} else if (is_known && is_target_ready(s, target) &&
 		   split_instance_is_ready(first, now_us - FRESH_US) &&
 		   apply_spec_awaits_split(s->mp)) {
 		s->mp->failpoint_after = "split mapped";

@@ -17,7 +17,7 @@ void split_switch_cut(struct split *s, const struct split_pass *pass);
 /* The fence of the cut still stands. */
 void split_switch_map(struct split *s, const struct split_pass *pass);
 
-[[gnu::format(printf, 3, 4)]] void split_switch_lift(struct split *s, const struct split_pass *pass,
-						     const char *format, ...);
+void split_switch_lift(struct split *s, const struct split_pass *pass, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

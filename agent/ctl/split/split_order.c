@@ -5,10 +5,10 @@
 #include "agent/change/split_change.h"
 #include "agent/ctl/open_tree.h"
 #include "agent/ctl/spec/change_wait.h"
+#include "agent/ctl/spec/new_settings.h"
 #include "agent/ctl/spec/pool_removal.h"
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/split/instance_check.h"
-#include "agent/ctl/split/target_spec.h"
 #include "agent/view/out.h"
 #include "agent/view/tree_transition.h"
 #include "common/model/pool/advice.h"
@@ -110,6 +110,13 @@ static void tell_effects(const struct split_order *o, const struct pool_spec *so
 			 o->target, o->source);
 }
 
+static void warn_of_settings(const struct pool_spec *source, struct spec target)
+{
+	target.moving.accept_worse =
+	    true; /* unlike a ring change, a split does not wait for them */
+	new_settings_warn(source, &target);
+}
+
 /* Checks the target's spec, and the source's spec with the mapping. */
 static enum ctl_exit check_all(struct ctl *c, const struct split_order *o,
 			       const struct pool_view *source, struct slice text)
@@ -129,6 +136,7 @@ static enum ctl_exit check_all(struct ctl *c, const struct split_order *o,
 		e = CTL_REFUSED;
 	}
 	if (e == CTL_OK) e = instances_check(c, source, spec);
+	if (e == CTL_OK) warn_of_settings(view_pool(source), *spec);
 	if (e == CTL_OK && !open_tree_allows_spec(c, o->target, text)) e = CTL_REFUSED;
 	config_issues_fini(&issues);
 	spec_free(&mapped);

@@ -7,16 +7,7 @@
 #ifndef TWINRING_AGENT_CTL_SPLIT_SPLIT_ORDER_H
 #define TWINRING_AGENT_CTL_SPLIT_SPLIT_ORDER_H
 
-#include "agent/ctl/ctl.h"
-
-struct split_order {
-	const char *source, *target; /* names of pools */
-	uint32_t database;
-	const char *const
-	    *instances; /* "HOST:PORT" or "HOST:PORT RACK"; the first is the primary */
-	uint32_t instance_count;
-	bool waits;
-};
+#include "agent/ctl/split/target_spec.h"
 
 /* If this split is already under way, only wait for it. */
 enum ctl_exit split_begin(struct ctl *c, const struct split_order *order);

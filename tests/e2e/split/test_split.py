@@ -83,6 +83,19 @@ def test_subscribers_and_blocked_clients_go_on(world):
     assert decode(waiter.resp_raw()) == [b"jobs", b"one"]
 
 
+def test_keyspace_notifications_and_loaded_scripts_go_on(world):
+    site = SplitSite(world, allow_config=True)
+    _, _, digest = site.ask(N, ("CONFIG", "SET", "notify-keyspace-events", "Ex"),
+                            ("CONFIG", "SET", "hz", 11), ("SCRIPT", "LOAD", "return 7"))
+    subscriber = world.add(site.proxies[0].raw(timeout=60))
+    subscriber.resp("SUBSCRIBE", "__keyevent@3__:expired")
+    assert "hz" in site.split()
+    site.check_moved()
+    assert site.ask(N, ("SET", "brief", 1, "PX", 1), ("EVALSHA", decode(digest), 0)) == [OK, b":7\r\n"]
+    assert decode(subscriber.resp_raw())[2] == b"brief"
+    assert decode(site.new[1].call("CONFIG", "GET", "notify-keyspace-events"))[1] == b"xE"
+
+
 def test_the_new_pool_is_promoted_expanded_and_restarted(world):
     site = SplitSite(world)
     writers = load(site)
@@ -132,6 +145,7 @@ def test_status_shows_the_progress_and_other_changes_wait(world):
     status = site.ctl("status")
     assert "MOVING" in status and "database 3 is copied to pool new, 0 %" in status
     assert "a change waits for the split of database 3 from pool p" in status
+    assert "problem" not in status and "no such node" not in status
     pools = {p["pool"]: p for p in json.loads(site.ctl("status", "--json"))["pools"]}
     assert pools["p"]["split"].items() >= {"database": N, "pool": "new", "phase": "copying"}.items()
     assert decode(site.new[0].call("ROLE"))[2] == site.old[1].port, "it copies from the replica"

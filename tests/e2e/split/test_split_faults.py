@@ -104,6 +104,13 @@ def test_a_restart_just_after_the_cut_aborts_the_split(world, new):
     site.check_stayed()
 
 
+def test_a_former_primary_of_another_pool_can_be_used_again(world):
+    site = SplitSite(world)
+    site.new[0].call("ACL", "SETUSER", "default", "-sync", "-psync")
+    site.new[0].call("CONFIG", "SET", "min-replicas-to-write", 2)
+    site.check_moved()
+
+
 def test_the_new_primary_dies_after_the_switch(world):
     site, writers = loaded_site(world, new=3)
     site.die_at("split mapped")
