@@ -302,7 +302,7 @@ static const struct setting agent_items[] = {
 	  .help = "a file with `user:password` for ZooKeeper. Give it mode 0400 or 0600. The agent "
 		"then creates znodes that only this user can access. A tree created without this "
 		"option stays open to anyone until you run `twinringctl secure`" },
-	{ .key = "session_timeout_ms", .type = SETTING_U32, FIELD(session_timeout_ms),
+	{ .key = "session_timeout_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(session_timeout_ms),
 	  .min = 1000, .max = 600000, .def = "10000", .unit = "ms",
 	  .help = "the ZooKeeper session timeout. Unless you set this option, the coordinator "
 		"election uses a second session with a 4 s timeout, to replace a dead coordinator "
@@ -339,16 +339,16 @@ static const struct setting agent_items[] = {
 	  .help = "the log file. The default is standard error" },
 	{ .key = "log_level", .type = SETTING_CUSTOM, FIELD(log_level), .ops = &log_level_ops,
 	  .def = "notice", .unit = LOG_LEVEL_UNIT, .help = "the least severe level to log" },
-	{ .key = "confirm_ms", .type = SETTING_U32, FIELD(confirm_ms), .min = 100, .max = 600000,
+	{ .key = "confirm_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(confirm_ms), .min = 100, .max = 600000,
 	  .def = "10000", .unit = "ms",
 	  .help = "how often the agent checks that its copy of the tree is current. While the "
 		  "check fails, the agent does not renew the "
 		  "[leases](failures.md#an-agent-or-zookeeper-fails) that let its proxies serve "
 		  "moving keys" },
-	{ .key = "reread_ms", .type = SETTING_U32, FIELD(reread_ms), .min = 1000, .max = 86400000,
+	{ .key = "reread_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(reread_ms), .min = 1000, .max = 86400000,
 	  .def = "60000", .unit = "ms",
 	  .help = "how often the whole tree is read again, in case a change was missed" },
-	{ .key = "ring_grace_ms", .type = SETTING_U32, FIELD(ring_grace_ms), .min = 1000,
+	{ .key = "ring_grace_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(ring_grace_ms), .min = 1000,
 	  .max = 604800000, .def = "3600000", .unit = "ms",
 	  .help = "how long the tree keeps a pool's former server lists" },
 	{ .key = "deregister_after_ms", .type = SETTING_U32, FIELD(deregister_after_ms),
@@ -362,7 +362,7 @@ static const struct setting agent_items[] = {
 	  .help = "meant for pods. After SIGTERM, the agent waits up to this long for its proxies "
 		"to exit, and then deregisters the host. The agent needs write access to "
 		"`run_dir`. With 0, the agent exits immediately, and the host stays registered" },
-	{ .key = "cache_max_age_ms", .type = SETTING_U32, FIELD(cache_max_age_ms), .max = UINT32_MAX,
+	{ .key = "cache_max_age_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(cache_max_age_ms), .max = UINT32_MAX,
 	  .def = "3600000", .unit = "ms",
 	  .help = "if the tree is unreachable for this long, the agent's copy expires. Newly "
 		"started proxies then wait until the tree is back. 0 accepts any age, at the risk "

@@ -227,11 +227,10 @@ static void document_rows(struct scratch *out, const char *title, const char *pr
 			  const struct metric_info *rows, uint32_t count)
 {
 	struct scratch name = { 0 };
-	scratch_printf(out, "\n## %s\n\n| name | type | meaning |\n|---|---|---|\n", title);
+	scratch_printf(out, "\n## %s\n\n| name | meaning |\n|---|---|\n", title);
 	for (uint32_t i = 0; i < count; i++) {
 		row_name(&name, prefix, &rows[i]);
-		scratch_printf(out, "| `%s` | %s | %s |\n", name.p, row_type(&rows[i]),
-			       rows[i].help);
+		scratch_printf(out, "| `%s` | %s |\n", name.p, rows[i].help);
 	}
 	scratch_fini(&name);
 }
@@ -239,7 +238,8 @@ static void document_rows(struct scratch *out, const char *title, const char *pr
 void agent_metrics_document(struct scratch *out)
 {
 	scratch_puts(out, SLICE("# Metrics of the agent\n\n"
-				"The agent serves these metrics to Prometheus at `/metrics`. A "
+				"The agent serves these metrics to Prometheus at `/metrics`. Names "
+				"that end in `_total` are counters, and the others are gauges. A "
 				"*topology* is the set of pools and routes that the agent sends to "
 				"its proxies. The [glossary](glossary.md) explains the other "
 				"terms.\n"));
@@ -249,14 +249,12 @@ void agent_metrics_document(struct scratch *out)
 	document_rows(out, "Per pool (label `pool`), only from the coordinator", POOL_PREFIX,
 		      managed_rows, AGENT_MANAGED_METRIC_MAX);
 	replica_metrics_document(out);
-	scratch_puts(out,
-		     SLICE("\n## The process\n\n| name | type | meaning |\n|---|---|---|\n"
-			   "| `" AGENT_PREFIX "build_info` | gauge | always 1; label `version` "
-			   "|\n| `process_start_time_seconds` | gauge | unix time |\n"
-			   "| `" TLS_EXPIRY "` | gauge | " TLS_EXPIRY_HELP ". Label: `file` |\n"));
+	scratch_puts(out, SLICE("\n## The process\n\n| name | meaning |\n|---|---|\n"
+				"| `" AGENT_PREFIX "build_info` | always 1; label `version` "
+				"|\n| `process_start_time_seconds` | unix time |\n"
+				"| `" TLS_EXPIRY "` | " TLS_EXPIRY_HELP ". Label: `file` |\n"));
 	for (int i = 0; i < PROCESS_ROWS; i++)
-		scratch_printf(out, "| `%s` | %s | %s |\n", process_rows[i].name,
-			       process_rows[i].type, process_rows[i].help);
+		scratch_printf(out, "| `%s` | %s |\n", process_rows[i].name, process_rows[i].help);
 }
 
 /* --- pages --------------------------------------------------------------------------------- */

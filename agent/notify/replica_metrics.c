@@ -95,8 +95,8 @@ void replica_metrics_document(struct scratch *out)
 	scratch_printf(out, "\n"
 			    "## Per server with replicas, only from the coordinator\n\n"
 			    "These exist only with `promoted_by: agent` or `operator`.\n\n"
-			    "| name | type | labels | meaning |\n"
-			    "|---|---|---|---|\n");
+			    "| name | labels | meaning |\n"
+			    "|---|---|---|\n");
 	for (const struct replica_family *f = families; f < families + FAMILIES; f++)
-		scratch_printf(out, "| `%s` | gauge | %s | %s |\n", f->name, f->labels, f->help);
+		scratch_printf(out, "| `%s` | %s | %s |\n", f->name, f->labels, f->help);
 }

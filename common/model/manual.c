@@ -25,7 +25,6 @@ void spec_document(FILE *out)
 		&local_cache_settings,
 		&dns_source_settings,
 		&sentinel_auth_settings,
-		&topology_settings,
 		&spec_settings,
 		&spec_moving_settings,
 		&spec_health_settings,

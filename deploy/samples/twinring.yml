@@ -135,6 +135,7 @@ pools:
     # cas_tags: false                 # cas tokens are good only at the process that gave them
     # ring_epoch: 0                   # set by the agent, not by people
     # ring_step: 0                    # also set by the agent
+    # fenced_database: 0              # the database whose requests wait while it is split off
     # meta_commands: auto             # mg, ms, md, ma, mn, me: if all servers know them
     # inflight_max: 100000
     # value_max: 64m
@@ -153,6 +154,7 @@ pools:
     redis_db: 1
     # redis_users: {app: "on #HASH ~user:* +@read"}   # more users, and their ACL rules
     # databases: ...                  # what clients get when they SELECT a nonzero database
+    # split_from: ...                 # the pool whose database `redis_db` this pool has taken over
 
 routes:
   to_alpha: PoolRoute|alpha

@@ -10,28 +10,29 @@ static void doc_rows(struct scratch *out, const char *title, const char *scope,
 {
 	scratch_printf(out,
 		       "\n## %s\n\n"
-		       "| JSON | Prometheus | type | meaning |\n|---|---|---|---|\n",
+		       "| JSON | Prometheus | meaning |\n|---|---|---|\n",
 		       title);
 	for (uint32_t i = 0; i < count; i++) {
 		const char *prefix = strcmp(scope, "worker") == 0 ? "worker_" : "";
 		scratch_printf(out, "| `%s%s` | `", prefix, rows[i].name);
 		prom_row_name(out, scope, &rows[i]);
-		scratch_printf(out, "` | %s | %s |\n",
-			       rows[i].type == METRIC_COUNTER ? "counter" : "gauge", rows[i].help);
+		scratch_printf(out, "` | %s |\n", rows[i].help);
 	}
 }
 
 void stats_render_doc(struct scratch *out)
 {
 	scratch_puts(
-	    out, SLICE("# Metrics\n\n"
-		       "The proxy serves its metrics to Prometheus at `/metrics`, and as JSON on "
-		       "the `stats` port. `/metrics/brief` omits most per-server series. As in "
-		       "twemproxy, the JSON has an object for each pool, which contains an object "
-		       "for each server.\n\n"
-		       "A *worker* is a thread of the proxy. The *topology* is the proxy's set of "
-		       "pools and routes. With [racks](racks.md), each pool is one rack. "
-		       "The [glossary](glossary.md) explains the other terms.\n"));
+	    out,
+	    SLICE("# Metrics\n\n"
+		  "The proxy serves its metrics to Prometheus at `/metrics`, and as JSON on "
+		  "the `stats` port. `/metrics/brief` omits most per-server series. As in "
+		  "twemproxy, the JSON has an object for each pool, which contains an object "
+		  "for each server. Names that end in `_total` are counters, and the others are "
+		  "gauges, unless they are called histograms.\n\n"
+		  "A *worker* is a thread of the proxy. The *topology* is the proxy's set of "
+		  "pools and routes. With [racks](racks.md), each pool is one rack. "
+		  "The [glossary](glossary.md) explains the other terms.\n"));
 	scratch_puts(
 	    out, SLICE("\n"
 		       "The JSON's top level describes the process. These JSON fields are not in "
@@ -48,17 +49,16 @@ void stats_render_doc(struct scratch *out)
 	doc_rows(out, "Per worker (label `worker`; the JSON has the sums)", "worker",
 		 stats_worker_metrics, WORKER_METRIC_MAX);
 	scratch_puts(out, SLICE("\n## Prometheus only\n\n"
-				"| name | type | labels | meaning |\n|---|---|---|---|\n"));
+				"| name | labels | meaning |\n|---|---|---|\n"));
 	for (uint32_t i = 0; i < prom_family_count; i++) {
 		const struct prom_family *f = &prom_families[i];
-		scratch_printf(out, "| `%s` | %s | %s | %s |\n", f->name, f->type,
-			       *f->labels ? f->labels : "-", f->help);
+		scratch_printf(out, "| `%s` | %s | %s%s |\n", f->name, f->labels,
+			       strcmp(f->type, "histogram") == 0 ? "histogram: " : "", f->help);
 	}
 	for (uint32_t i = 0; i < USER_METRIC_MAX; i++) {
 		scratch_puts(out, SLICE("| `"));
 		prom_row_name(out, "user", &stats_user_metrics[i]);
-		scratch_printf(out, "` | counter | pool, user | %s |\n",
-			       stats_user_metrics[i].help);
+		scratch_printf(out, "` | pool, user | %s |\n", stats_user_metrics[i].help);
 	}
 }
 

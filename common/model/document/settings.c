@@ -502,9 +502,25 @@ json_t *settings_to_json(const struct settings *s, const void *object)
 
 static void setting_document_group(const struct settings *group, FILE *out)
 {
-	fprintf(out, "mapping: see [%s](#", group->title);
+	fputs("[mapping](#", out);
 	for (const char *c = group->title; *c != '\0'; c++) fputc(*c == ' ' ? '-' : *c, out);
 	fputc(')', out);
+}
+
+/* Nobody meets the limit of an integer or of a path, so the manual omits it. */
+enum { UNMET_NUMBER = INT32_MAX, UNMET_LENGTH = 4000 };
+
+static void setting_document_range(const struct setting *s, FILE *out)
+{
+	char text[300];
+	const bool has_unit = s->unit != NULL && *s->unit != '\0';
+	if (s->max < UNMET_NUMBER) {
+		fputs(setting_range(s, text, sizeof(text)) + strlen("from "), out);
+		if (has_unit) fprintf(out, " %s", s->unit);
+		return;
+	}
+	fputs(has_unit ? s->unit : "number", out);
+	if (s->min > 0) fprintf(out, ", from %lld", (long long)s->min);
 }
 
 static void setting_document_type(const struct setting *s, FILE *out)
@@ -516,11 +532,12 @@ static void setting_document_type(const struct setting *s, FILE *out)
 	case SETTING_U32:
 	case SETTING_U64:
 	case SETTING_BYTES32:
-	case SETTING_BYTES64:
-		fputs(setting_range(s, text, sizeof(text)) + strlen("from "), out);
-		break;
+	case SETTING_BYTES64: setting_document_range(s, out); return;
 	case SETTING_NAME:
-	case SETTING_SECRET: fprintf(out, "text, up to %lld bytes", (long long)s->max); break;
+	case SETTING_SECRET:
+		fputs("text", out);
+		if (s->max < UNMET_LENGTH) fprintf(out, ", up to %lld bytes", (long long)s->max);
+		break;
 	case SETTING_ENUM: fputs(setting_words(s, text, sizeof(text)), out); break;
 	case SETTING_CUSTOM:
 	case SETTING_READER: fputs(s->unit, out); return;
@@ -544,16 +561,24 @@ static void setting_document_alias(const struct setting *s, FILE *out)
 	if (s->alias_def != NULL) fprintf(out, ", default %s", s->alias_def);
 }
 
-void settings_document(const struct settings *s, FILE *out)
+static void settings_document_use(const struct settings *s, enum setting_use use, FILE *out)
 {
-	bool aliases = false;
-	for (size_t i = 0; i < s->count; i++) aliases |= s->items[i].alias != NULL;
-	fprintf(out, "## %s\n\n%s\n\n", s->title, s->intro);
-	fprintf(out, "| option | values | default |%s meaning |\n",
+	static const char *const leads[] = {
+		[SETTING_COMMON] = "",
+		[SETTING_RARE] = "These rarely need a change:\n\n",
+		[SETTING_BY_PROGRAM] = "Only the agent or `twinringctl` sets these:\n\n",
+	};
+	bool aliases = false, has_rows = false;
+	for (const struct setting *item = s->items; item < s->items + s->count; item++) {
+		has_rows |= item->use == use;
+		aliases |= item->use == use && item->alias != NULL;
+	}
+	if (!has_rows) return;
+	fprintf(out, "%s| option | values | default |%s meaning |\n", leads[use],
 		aliases ? " in nutcracker.yml |" : "");
 	fprintf(out, "|---|---|---|%s---|\n", aliases ? "---|" : "");
-	for (size_t i = 0; i < s->count; i++) {
-		const struct setting *item = &s->items[i];
+	for (const struct setting *item = s->items; item < s->items + s->count; item++) {
+		if (item->use != use) continue;
 		fprintf(out, "| `%s` | ", item->key);
 		setting_document_type(item, out);
 		fputs(" | ", out);
@@ -562,4 +587,11 @@ void settings_document(const struct settings *s, FILE *out)
 		fprintf(out, " | %s |\n", item->help);
 	}
 	fputc('\n', out);
+}
+
+void settings_document(const struct settings *s, FILE *out)
+{
+	fprintf(out, "## %s\n\n%s\n\n", s->title, s->intro);
+	for (enum setting_use use = SETTING_COMMON; use <= SETTING_BY_PROGRAM; use++)
+		settings_document_use(s, use, out);
 }

@@ -47,6 +47,13 @@ struct setting_ops {
 
 struct settings;
 
+/* Who sets an option. The manual lists the options in this order. */
+enum setting_use {
+	SETTING_COMMON,
+	SETTING_RARE,	    /* its default is nearly always right */
+	SETTING_BY_PROGRAM, /* only the agent or twinringctl sets it */
+};
+
 struct setting {
 	const char *key;
 	enum setting_type type;
@@ -58,6 +65,7 @@ struct setting {
 	const char *alias;     /* the same option in nutcracker.yml, or NULL                 */
 	const char *alias_def; /* its default there when it differs, or NULL               */
 	const char *help;
+	enum setting_use use;
 	bool late; /* left out of documents while it has its default: a ring is named by the hash
 		    * of its document, and must keep that name when a setting is added */
 	setting_word_fn words;

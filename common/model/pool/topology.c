@@ -834,7 +834,7 @@ static const struct setting server_items[] = {
 	  .help = "credentials for this server, in place of the pool's" },
 	{ .key = "ejected", .type = SETTING_BOOL, FIELD(ejected), .def = "false",
 	  .help = "keep the server out of the ring" },
-	{ .key = "held", .type = SETTING_BOOL, FIELD(held), .def = "false",
+	{ .key = "held", .use = SETTING_BY_PROGRAM, .type = SETTING_BOOL, FIELD(held), .def = "false",
 	  .help = "the agent sets this during an ejection, until all proxies have stopped using "
 		  "the server. Meanwhile, its requests fail or go to the gutter" },
 	{ .key = "rack", .type = SETTING_CUSTOM, FIELD(rack), .ops = &rack_ops, .unit = "name",

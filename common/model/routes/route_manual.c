@@ -151,7 +151,9 @@ static void put_type(const struct route_rule *rule, FILE *out)
 		fprintf(out, " | %s%s |\n", p->help,
 			p->memcached_only ? " For memcached only." : "");
 	}
-	fprintf(out, "%s```yaml\nexample:\n  ", rule->params[0].key ? "\n" : "");
+	if (rule->params[0].key) fputc('\n', out);
+	if (!rule->params[0].key || !rule->params[1].key) return; /* too simple for an example */
+	fputs("```yaml\nexample:\n  ", out);
 	for (const char *c = rule->example; *c; c++) {
 		fputc(*c, out);
 		if (*c == '\n') fputs("  ", out);

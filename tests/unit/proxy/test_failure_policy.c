@@ -113,20 +113,20 @@ static const char *const labels[POLICY_COUNT] = {
 static void put_marking(struct scratch *out, const struct failure_policy *p)
 {
 	const struct marking *m = p->marking;
-	scratch_printf(out, "N failures%s, a refused connection, or %s",
-		       m->is_shared ? " over all threads" : "",
-		       m->fatal_error == ERR_DESYNC ? "an invalid reply" : "a connect timeout");
+	if (m->fatal_error == ERR_DESYNC) scratch_printf(out, "an invalid reply");
+	else scratch_printf(out, "a connect timeout");
+	if (m->is_shared) scratch_printf(out, ". All threads count together");
 	if (p->has_gutter)
 		scratch_printf(
 		    out,
-		    ". Also after [silence](#sessions-and-locks) for `timeout_ms` (%d %% of it for "
-		    "memcached; at least %d ms), or if a connection fails before its first reply",
+		    ", [silence](#sessions-and-locks) for `timeout_ms` (%d %% of it for "
+		    "memcached; at least %d ms), or a connection that fails before its first reply",
 		    GUTTER_MEMCACHED_PERCENT, GUTTER_SILENCE_MIN_US / 1000);
 	scratch_printf(out, "%s | ", p->ejects ? ". `-LOADING` counts as a failure" : "");
 	if (p->has_gutter) scratch_printf(out, "every %d ms | ", GUTTER_PROBE_US / 1000);
 	else
-		scratch_printf(out, "with %g× backoff%s | ", 1 + m->growth_percent / 100.0,
-			       m->probes_early ? ", and on demand" : "");
+		scratch_printf(out, "%g× backoff%s | ", 1 + m->growth_percent / 100.0,
+			       m->probes_early ? ", on demand" : "");
 }
 
 static void put_row(struct scratch *out, const struct failure_policy *p)
@@ -135,14 +135,13 @@ static void put_row(struct scratch *out, const struct failure_policy *p)
 	put_marking(out, p);
 	scratch_printf(out, "%s | ", p->blocks_late_writes ? "yes" : "no");
 	if (p->retries)
-		scratch_printf(
-		    out, "wait for a primary. Waiting already starts after %d ms of silence |\n",
-		    RETRY_SILENCE_US / 1000);
+		scratch_printf(out, "wait for a primary, already after %d ms of silence |\n",
+			       RETRY_SILENCE_US / 1000);
 	else
 		scratch_printf(out, "%s |\n",
 			       p->has_gutter ? "go to the gutter"
 			       : p->ejects   ? "fail until the proxy ejects the server"
-					     : "fail, unless a route fails over");
+					     : "fail");
 }
 
 /* To regenerate it: make docs */
@@ -155,7 +154,7 @@ START_TEST(the_manual_has_the_table)
 	ck_assert_ptr_nonnull(table);
 	scratch_put(&want, page.p, (size_t)(table - page.p));
 	scratch_puts(
-	    &want, SLICE(TITLE " marks a server down after | probes it | guards against "
+	    &want, SLICE(TITLE " also marks it down after | probes it | guards against "
 			       "late writes | requests meanwhile |\n|---|---|---|---|---|---|\n"));
 	for (uint32_t row = 0; row < POLICY_COUNT; row++) put_row(&want, &failure_policies[row]);
 	scratch_puts(&want, slice_of(strstr(table, "\n\n") + 1));
