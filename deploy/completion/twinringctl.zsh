@@ -27,6 +27,8 @@ typeset -ga _twinringctl_names=(
 	'replica ready:say whether one instance of a Redis server is ready'
 	'replica protected:say whether replicas protect a server'
 	'promote:make a replica the primary of its server'
+	'split:move a database of a single pool to a new pool'
+	'split abort:give up a split that has not switched yet'
 	'backup:save a snapshot of each shard of a storage pool'
 	'restore:fill an empty pool, or one empty database, from a backup'
 	'sentinel check:check that each master of these Sentinels has a pool'
@@ -202,6 +204,14 @@ _twinringctl_command() {
 	'-w[wait until the new primary takes writes, for a minute at most]'
 	'--if-primary=[do nothing unless this instance is the primary; use before restarting it]:HOST\:PORT:'
 	'--lose-writes[promote even if acknowledged writes may be lost]'
+	'--dry-run[write nothing]'
+	) ;;
+	('split') kind=pool options=(
+	'--wait[show progress until the change is done]'
+	'-w[show progress until the change is done]'
+	'--dry-run[write nothing]'
+	) ;;
+	('split abort') kind=pool options=(
 	'--dry-run[write nothing]'
 	) ;;
 	('backup') kind=pool options=(
