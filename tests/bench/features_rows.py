@@ -113,6 +113,7 @@ def replicas() -> list[Row]:
     wait = Control("`WAIT 1`", sites.plain_primary)
     found = rows("write-single-db2", (1, 20), "clients", single, loads.lone_write(2), wait,
                  loads.lone_write(2, WAIT))
+    found += rows("write-single-haproxy", (1, 20), "clients", single, loads.lone_write(), HAPROXY)
     for name, site, plain in (("single", single, sites.pool("redis", 1)), ("ring", ring, REDIS)):
         found += [
             *rows(f"write-{name}", (1, 20), "clients", site, loads.lone_write(), wait,

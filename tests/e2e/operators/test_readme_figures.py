@@ -55,6 +55,12 @@ def expected_row(performance, header, name):
                     for server, command in (title.split(", ") for title in header[1:])]
         column = figure.replace("p99 latency", "p99")
         return [measured(default, [title], column) for title in header[1:]]
+    if header[0] == "for one write":
+        [writes] = tables(performance, "Confirmed writes")
+        column = name.removesuffix(" at the primary")
+        ours, wait = measured(writes, ["`SET`"], column).split(" / ")
+        haproxy = measured(writes, ["`SET`, against HAProxy"], column).split(" / ")[1]
+        return [ours, haproxy, wait]
     fault = [FAULTS.get(name, name), "2"]  # with two replicas
     table, row, column = {
         "failed requests, %": (cache, [name], "failed, %"),
@@ -68,7 +74,8 @@ def expected_row(performance, header, name):
 
 def with_losses_in_bold(header, figures):
     values = [float(NUMBER.search(figure)[0].replace(",", "")) for figure in figures]
-    losses = [v > 1 for v in values] if header[0] == "ratio" else [values[0] > values[1], False]
+    losses = ([v > 1 for v in values] if header[0] == "ratio"
+              else [values[0] > min(values[1:]), *[False] * len(values[1:])])
     return [f"**{figure}**" if loses else figure for figure, loses in zip(figures, losses)]
 
 
@@ -88,7 +95,7 @@ def differences(readme, performance):
 
 
 def test_the_figures_are_those_of_the_manual():
-    assert len(tables(README, "Measured")) == 6
+    assert len(tables(README, "Measured")) == 7
     assert differences(README, PERFORMANCE) == []
 
 
