@@ -9,6 +9,8 @@ import pytest
 from harness import env
 from harness.clients.wire import Raw
 from harness.env import free_port, wait_for
+from harness.processes.agent import Agent
+from harness.processes.ctl import ctl
 from harness.processes.proxy import pool
 
 CONTROL = {"control": "one.sock"}
@@ -66,5 +68,29 @@ def test_usr2_opens_the_control_socket(world):
     try:
         assert (world.dir / "one.sock").is_socket()
         assert served.client.mc_get(b"k") == b"v"
+    finally:
+        os.kill(pid, signal.SIGKILL)
+
+
+def test_usr2_takes_a_proxy_into_a_fleet(world):
+    served = Served(world, {})
+    tree = f"file:{world.dir / 'tree'}"
+    (world.dir / "p.json").write_text(json.dumps({"servers": served.pools["p"]["servers"]}))
+    ctl("--source", tree, "init")
+    ctl("--source", tree, "pool", "add", "p", "--from", world.dir / "p.json")
+    agent = world.add(Agent(world.dir, "agent", tree)).launch()
+    served.write({"control": str(agent.run_dir / "one.sock")}, None)
+    served.proxy.signal(signal.SIGUSR2)
+
+    def has_handed_over():
+        reply = served.client.mc_get(b"k")
+        if reply != b"v":
+            pytest.fail(f"the client got {reply}")
+        return not served.proxy.alive()
+    wait_for(has_handed_over, 30, "the old process to end")
+    pid = int(served.proxy.log().partition(" is serving: ")[0].split()[-1])
+    try:
+        assert served.client.mc_get(b"k") == b"v"
+        wait_for(lambda: "1 proxy on 1 host" in ctl("--source", tree, "status").stdout, 30, "status")
     finally:
         os.kill(pid, signal.SIGKILL)
