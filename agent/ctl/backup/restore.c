@@ -74,8 +74,9 @@ static double plan_databases(struct restore *r)
 		is_any_found |= wanted > 0;
 	}
 	if (!is_any_found)
-		links_fail(&r->calls.links, "the backup has no keys in database %lld",
-			   (long long)r->order->from);
+		links_fail(&r->calls.links, "the backup has no keys in database %lld%s",
+			   (long long)r->order->from,
+			   r->manifest.is_single ? "" : ". Its only database counts as number 0");
 	return bytes;
 }
 
@@ -169,6 +170,19 @@ static enum ctl_exit change_mark(struct ctl *c, const char *pool, struct mark_ch
 						     .is_quiet = true });
 }
 
+/* A failure does not matter: a restore that cannot reach a primary has ended by itself. */
+static void stop_running_restore(struct ctl *c, const struct pool_view *v)
+{
+	struct calls calls;
+	if (c->dry_run || view_pool(v) == NULL) return;
+	calls_init(&calls);
+	struct target target = target_open(&calls, c, v);
+	target_take_over(&target);
+	target_fini(&target);
+	links_fini(&calls.links);
+	arena_fini(&calls.arena);
+}
+
 enum ctl_exit restore_abandon(struct ctl *c, const char *pool)
 {
 	struct pool_views views = { 0 };
@@ -179,8 +193,11 @@ enum ctl_exit restore_abandon(struct ctl *c, const char *pool)
 		ctl_say("%s is not being restored", pool);
 		e = CTL_REFUSED;
 	}
-	if (e == CTL_OK)
+	if (e == CTL_OK) {
+		stop_running_restore(c, views.items);
 		e = change_mark(c, pool, (struct mark_change){ .from = mark }, "restore abandoned");
+		stop_running_restore(c, views.items); /* one that has just begun */
+	}
 	if (e == CTL_OK && !c->dry_run && c->json) out_json(json_pack("{s:b}", "done", true));
 	else if (e == CTL_OK && !c->dry_run)
 		out_line("%s: open again; the keys that were restored so far stay", pool);
@@ -223,6 +240,19 @@ static enum ctl_exit close_target(struct restore *r, struct ctl *c)
 	return change_mark(c, pool, back, "restore refused") == CTL_OK ? CTL_REFUSED : CTL_FAILED;
 }
 
+/* Another run may have opened the target since this one read the spec. */
+static bool take_over(struct restore *r, struct ctl *c)
+{
+	struct pool_views views = { 0 };
+	target_take_over(r->target);
+	const bool is_closed = views_read(c, r->order->pool, VIEW_SPEC, &views) == CTL_OK &&
+			       views.items->spec != NULL &&
+			       text_eq(views.items->spec->pool->restoring, r->mark);
+	if (!is_closed) links_fail(&r->calls.links, "another command has ended this restore");
+	views_fini(&views);
+	return is_closed;
+}
+
 static enum ctl_exit run_steps(struct restore *r, struct ctl *c, bool continues)
 {
 	const char *pool = r->order->pool;
@@ -235,7 +265,9 @@ static enum ctl_exit run_steps(struct restore *r, struct ctl *c, bool continues)
 	}
 	enum ctl_exit e = continues ? CTL_OK : close_target(r, c);
 	if (e != CTL_OK) return e;
+	if (!take_over(r, c)) return CTL_REFUSED;
 	copy_shards(r, c);
+	fflush(stdout);
 	target_finish(r->target);
 	if (calls_failed(&r->calls)) return CTL_FAILED;
 	e = change_mark(c, pool, (struct mark_change){ .from = r->mark }, "restore done");
@@ -277,7 +309,7 @@ enum ctl_exit restore_pool(struct ctl *c, const struct restore_order *order)
 	if (e == CTL_OK) e = restore_into(&r, c, views.items);
 	calls_fini(&r.calls, order->pool, e);
 	if (e == CTL_FAILED)
-		ctl_say("%s stays closed; %s", order->pool,
+		ctl_say("%s stays closed, unless another command has taken over; %s", order->pool,
 			ADVISE(ABANDON_RESTORE, .pool = order->pool));
 	views_fini(&views);
 	return e;

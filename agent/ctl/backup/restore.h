@@ -3,7 +3,8 @@
  * First the pool gets the option `restoring`, with which proxies refuse the target. The option
  * names the backup, so an interrupted restore can tell its own keys from those of others. No key is
  * ever replaced. So a restore can be repeated from its beginning, and it overwrites no write that
- * has bypassed the proxies. The option is removed when replicas have all keys.
+ * has bypassed the proxies. The option is removed when replicas have all keys. A run that
+ * repeats or abandons the restore first closes the connections of the earlier run.
  *
  * Threads:   one; calls block.
  * Ownership: nothing is kept.

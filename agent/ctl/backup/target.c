@@ -4,6 +4,7 @@
 
 #include "agent/view/out.h"
 #include "agent/view/replica_status.h"
+#include "common/client/foreign_client.h"
 #include "common/model/pool/own_names.h"
 #include "common/model/pool/replication.h"
 #include "common/model/usage/figure.h"
@@ -35,6 +36,25 @@ struct target target_open(struct calls *calls, struct ctl *c, const struct pool_
 void target_fini(struct target *t)
 {
 	ring_free(&t->ring);
+}
+
+void target_take_over(struct target *t)
+{
+	struct arena *a = &t->calls->arena;
+	const struct slice name =
+	    slice_of(arena_printf(a, OWN_NAME_PREFIX "restore-%u", t->pool->redis_db));
+	array_each (s, t->servers) {
+		int64_t own_id = 0;
+		try_command(s->link, SLICE("CLIENT"), SLICE("SETNAME"), name);
+		if (!resp_integer(try_command(s->link, SLICE("CLIENT"), SLICE("ID")), &own_id))
+			continue;
+		struct slice rest = resp_text(try_command(s->link, SLICE("CLIENT"), SLICE("LIST")));
+		for (struct listed_client client; client_list_next(&rest, &client);)
+			if (client.id != (uint64_t)own_id &&
+			    slice_eq(client_list_field(client.line, "name"), name))
+				try_command(s->link, SLICE("CLIENT"), SLICE("KILL"), SLICE("ID"),
+					    client_list_field(client.line, "id"));
+	}
 }
 
 /* --- checks -------------------------------------------------------------------------------- */

@@ -32,6 +32,9 @@ struct target {
 
 struct target target_open(struct calls *calls, struct ctl *c, const struct pool_view *v);
 void target_fini(struct target *t);
+/* Closes the connections of any other restore of this target, which then fails. A server that
+ * forbids CLIENT is left out. */
+void target_take_over(struct target *t);
 
 /* `database`: as the servers number it, or ALL_DATABASES. Twinring's own keys do not count. */
 void target_check_empty(struct target *t, int64_t database);

@@ -115,6 +115,17 @@ def test_a_killed_restore_stays_closed_and_goes_on(world, saved):
     assert "restoring" not in (target.tree / "pools/p/spec").read_text()
 
 
+@pytest.mark.parametrize("abandons", [False, True])
+def test_an_earlier_run_writes_nothing_once_the_pool_is_open(world, saved, abandons):
+    folder, _ = saved
+    target = Store(world, 2, allow_flush=True)
+    held = HeldRestore(target, folder)
+    target.ctl("restore", "--abandon" if abandons else folder, "p")
+    assert target.ask(("FLUSHALL",)) == [OK]
+    assert held.go_on() == FAILED
+    assert target.contents() == {}
+
+
 def test_a_failover_interrupts_it_and_loses_nothing(world, saved):
     folder, wanted = saved
     target = Store(world, 1, instances=3, health=QUICK)
