@@ -25,6 +25,8 @@ bool split_survey_read_info(struct split_survey *s, struct slice reply)
 	if (info.p == NULL) return false;
 	s->saved_s = whole_part(info, "rdb_last_save_time");
 	s->is_saving = redis_info_is(info, "rdb_bgsave_in_progress", "1");
+	s->is_writing_aof = redis_info_is(info, "aof_rewrite_in_progress", "1") ||
+			    redis_info_is(info, "aof_rewrite_scheduled", "1");
 	s->percent = redis_info_is(info, "loading", "1")
 			 ? HALF_PERCENT + (uint32_t)(whole_part(info, "loading_loaded_perc") / 2)
 			 : (uint32_t)(whole_part(info, "master_sync_perc") / 2);

@@ -17,7 +17,8 @@ struct split_survey {
 	uint64_t key_count; /* in `database` */
 	uint64_t saved_s;   /* when its last snapshot ended, by its own clock */
 	bool is_saving;
-	uint32_t percent; /* of receiving a snapshot and then loading it, each counted as half */
+	bool is_writing_aof; /* as after a full sync, when a crash would leave it empty */
+	uint32_t percent;    /* of receiving a snapshot and then loading it, each counted as half */
 
 	/* From CLIENT LIST: the connections without a proxy that have selected `database`. */
 	uint32_t foreign_count;

@@ -87,7 +87,8 @@ void split_cleanup_run(struct split *s)
 		split_node_delete(&s->node);
 	} else if (!split_survey_has_only_proxies(&s->primary->survey, why)) {
 		split_say(s, SPLIT_KEPT, "the old keys are kept, because %.500s", why);
-	} else if (is_target_safe(s) && s->primary->surveyed_us > s->flushed_us &&
+	} else if (is_target_safe(s) && !s->primary->survey.is_saving &&
+		   s->primary->surveyed_us > s->flushed_us &&
 		   s->primary->listed_us > s->cleaning_us + RECONNECT_US) {
 		failpoint("split flushes");
 		split_say(s, SPLIT_CLEANING, "deleting the old keys at %s",

@@ -30,7 +30,8 @@ static bool has_fresh_primary(struct split *s)
 	if (split_instance_is_ready(s->primary, since_us) && s->primary->listed_us > since_us &&
 	    s->primary->instance.view.role.is_master)
 		return true;
-	split_say(s, SPLIT_COPYING, "waiting for the primary of pool %s", s->mp->name);
+	if (s->primary == NULL || s->primary->instance.failing_us != 0)
+		split_say(s, SPLIT_COPYING, "waiting for the primary of pool %s", s->mp->name);
 	return false;
 }
 
@@ -170,6 +171,11 @@ bool split_copy_run(struct split *s)
 	}
 	if (!is_in_sync(s, upstream)) return false;
 	s->percent = 100;
+	for (uint32_t i = 0; i < s->plan.instance_count; i++) {
+		if (!s->instances[i]->survey.is_writing_aof) continue;
+		split_say(s, SPLIT_COPYING, "%s writes its AOF", s->plan.instances[i]);
+		return false;
+	}
 	if (split_survey_has_only_proxies(&s->primary->survey, why)) return true;
 	split_say(s, SPLIT_BLOCKED, "%s", why);
 	return false;

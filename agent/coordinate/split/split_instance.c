@@ -190,7 +190,10 @@ void split_instance_lead(struct split_instance *s, enum split_keep keep)
 void split_instance_flush_database(struct split_instance *s)
 {
 	struct batch b = { 0 };
+	const struct replica_view *v = &s->instance.view;
 	add_flush(s->survey.database, s->survey.database, 0, &b);
+	/* An older snapshot has the database, and a label that lets outdated proxies use it. */
+	if (v->has_save_points && !v->has_aof) batch_add(&b, "BGSAVE", "SCHEDULE");
 	send_batch(s, STEP_RELEASE, &b);
 }
 

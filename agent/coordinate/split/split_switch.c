@@ -71,6 +71,15 @@ void split_switch_fence(struct split *s, const struct split_pass *pass)
 			  "in sync; the switch is tried again soon, after: %.500s", s->failure);
 		return;
 	}
+	const uint32_t lease_ms = s->mp->state.lease_ms != 0 ? s->mp->state.lease_ms : UINT32_MAX;
+	const char *silent = barrier_newly_silent(s->mp->c, lease_ms);
+	if (silent != NULL) {
+		split_say(s, SPLIT_COPYING,
+			  "in sync; waiting up to `lease_ms` for the silent agent %s. Start it: "
+			  "after the switch, its proxies refuse pool %s until it is back",
+			  silent, s->mp->name);
+		return;
+	}
 	split_say(s, SPLIT_COPYING, "in sync%s%s", host != NULL ? "; waiting for agent " : "",
 		  text_or(host, ""));
 	if (host != NULL) return;

@@ -69,6 +69,12 @@ static void check_new(struct calls *calls, const struct instance *primary,
 		if (array_find(processes, instance->view.role.process) != NULL)
 			links_fail(&calls->links, "%s is the same Redis as another instance",
 				   address);
+		else if (server_instance_count(server) == 1 &&
+			 replica_view_is_detached(&instance->view))
+			links_fail(&calls->links,
+				   "%s starts as a replica, which only suits a pool with replicas. "
+				   "Remove `replicaof` from its file, and restart it",
+				   address);
 		else if (!split_survey_admits(primary, instance, target->moving.accept_worse, why))
 			links_fail(&calls->links, "%s", why);
 		texts_add(&calls->arena, &processes, instance->view.role.process);

@@ -95,6 +95,23 @@ static bool may_give(const struct split_order *o, const struct pool_view *v)
 	return may;
 }
 
+/* The proxies of a host that misses the switch refuse the whole pool. */
+static enum ctl_exit check_hosts(struct ctl *c)
+{
+	struct arena a = { 0 };
+	struct host_statuses hosts = { 0 };
+	enum ctl_exit e = agents_read(c, &a, 0, &hosts);
+	array_each (host, hosts) {
+		if (host->live || e != CTL_OK) continue;
+		ctl_say("host %s is silent, and would refuse the pool after the split. Start its "
+			"agent, or, if the host is dead: %s",
+			host->agent, ADVISE(DEREGISTER, .host = host->agent));
+		e = CTL_REFUSED;
+	}
+	arena_fini(&a);
+	return e;
+}
+
 static void tell_effects(const struct split_order *o, const struct pool_spec *source)
 {
 	out_note("database %u of %s moves to the new pool %s. Clients keep their address and their "
@@ -193,6 +210,7 @@ static enum ctl_exit order_split(struct ctl *c, const struct split_order *o,
 	struct scratch text = { 0 };
 	char path[STORE_PATH_MAX];
 	enum ctl_exit e = may_give(o, source) ? check_name(c, o, source) : CTL_REFUSED;
+	if (e == CTL_OK) e = check_hosts(c);
 	if (e == CTL_OK) e = target_spec_write(o, source, &text);
 	if (e == CTL_OK) e = check_all(c, o, source, scratch_slice(&text));
 	if (e == CTL_OK) tell_effects(o, view_pool(source));

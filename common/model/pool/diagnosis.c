@@ -434,6 +434,7 @@ const char *diagnosis_of_old_keys(struct arena *a, const struct diagnosis_contex
 	struct patient p = patient_of(a, context, ring != NULL ? ring->servers->ring_name : "");
 	turn_to(&p, address);
 	p.names.number = database;
+	advise(&p, ADVICE_USE_OLD_KEYS);
 	advise(&p, ADVICE_FLUSH_OLD_KEYS);
 	return patient_end(&p);
 }

@@ -35,3 +35,15 @@ def test_the_old_keys_are_deleted(world):
     site.check()
     wait_for(lambda: b"db3" not in old.call("INFO", "keyspace"), 30, "the flush")
     assert site.ask([("SELECT", 3), ("GET", "k")])[1] == b"$1\r\nv\r\n"
+
+
+@enters("USE_OLD_KEYS")
+def test_the_old_keys_are_used_again(world):
+    site, _, new = site_with_database(world)
+    new.call("ACL", "SETUSER", "default", "-bgsave")
+    site.ctl("split", POOL, 3, "new", new.text)
+    site.find("USE_OLD_KEYS")
+    new.flush()
+    site.follow("USE_OLD_KEYS")
+    wait_for(lambda: site.ask([("SELECT", 3), ("GET", "k")])[1] == b"$1\r\nv\r\n", 30, "the key")
+    site.check()

@@ -3,6 +3,7 @@
 import pytest
 
 from harness.env import wait_for
+from harness.processes.agent import Agent
 from list_writers import ListWriters
 from split_site import FAILED, KEYS, N, REFUSED, SplitSite, key_counts
 
@@ -139,4 +140,43 @@ def test_the_old_keys_stay_until_the_new_pool_has_saved(world):
     site.wait_report("kept", "cannot write a snapshot")
     assert key_counts(site.old_primary())[N] == len(KEYS)
     site.new[0].call("ACL", "SETUSER", "default", "+bgsave")
+    site.check_moved()
+
+
+def test_the_switch_waits_for_the_first_aof(world):
+    site = SplitSite(world, old=1, new=1)
+    new, = site.new
+    new.call("CONFIG", "SET", "appendonly", "yes", "rdb-key-save-delay", 10**6)
+    site.split()
+    site.wait_report("copying", "writes its AOF")
+    new.call("CONFIG", "SET", "appendonly", "no", "rdb-key-save-delay", 0)
+    site.check_moved()
+
+
+def test_the_old_server_restarts_without_the_database(world):
+    site = SplitSite(world, old=1, new=1)
+    for redis in (*site.old, *site.new):
+        redis.call("CONFIG", "SET", "save", "3600 1")
+    old, = site.old
+    old.call("SAVE")
+    site.check_moved()
+    wait_for(lambda: b"rdb_bgsave_in_progress:0" in old.call("INFO"), 30, "the snapshot")
+    old.kill()
+    old.restart()
+    wait_for(lambda: set(key_counts(old)) == {0, 5}, 30, "the other databases")
+
+
+def test_the_switch_waits_for_a_silent_agent(world):
+    site = SplitSite(world, old=1, new=1, lease_ms=0)
+    other = world.add(Agent(world.dir, "other", f"file:{site.tree}", id="other")).launch()
+    site.wait(lambda: "other" in site.ctl("status", "--verbose"), "the second host")
+    site.begin_held()
+    other.kill()
+    site.wait(lambda: "silent" in site.ctl("status"), "the silence")
+    site.release_copy()
+    site.wait_report("copying", "for the silent agent other")
+    site.ctl("split", "abort", "p")
+    assert "host other is silent" in site.fails(REFUSED, *site.split_words())
+    other.launch()
+    site.wait_well()
     site.check_moved()

@@ -48,7 +48,8 @@ def test_mistakes_in_the_command(world):
     (["--maxmemory-policy", "allkeys-lru"], "evicts keys which the primary keeps"),
     (["--user", "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof"], "forbids REPLICAOF"),
     (["--replicaof", "127.0.0.1", "1"], "is a replica of 127.0.0.1:1"),
-], ids=["memory", "databases", "eviction", "rights", "replica"])
+    (["--replicaof", "127.0.0.1", "0"], "Remove `replicaof` from its file"),
+], ids=["memory", "databases", "eviction", "rights", "replica", "detached"])
 def test_an_unfit_instance(world, options, text):
     check_refused(SplitSite(world, old=1, new=world.redis(1, options=options)), text)
 
