@@ -138,6 +138,7 @@ bool lost, old_value, no_spare;
 #define IS_FOLLOWER(n) ((n) > 0 && (n) != primary)
 #define ANY(test) (test(0) || test(OLD / 2) || test(LAST))
 #define IS_ALONE (!ANY(IS_FOLLOWER))
+#define USES_OLD (is_connected && !topology.fenced && !topology.mapped)
 
 #ifdef BUG_RING_IGNORES_MAP
 #define RING(s) WHOLE
@@ -174,7 +175,7 @@ inline check()
 	lost = (acknowledged & ~given_up & ~(tree.mapped -> new_writes[new_primary] : AT.writes)) != 0;
 	assert(!lost);
 #ifndef NOFRESH
-	old_value = (is_connected && !topology.fenced && !topology.mapped && (acknowledged & ~AT.writes));
+	old_value = (USES_OLD && (acknowledged & ~AT.writes));
 	assert(!old_value);
 #endif
 	no_spare = (is_cleaned && (taken_over & ~new_writes[new_primary]));
@@ -433,7 +434,7 @@ active proctype world()
 
 	/* The host that may be behind. */
 	ACT(MAY_CONNECT, is_connected = true)
-	ACT(MAY_WRITE && is_connected && !topology.fenced && !topology.mapped, sent = BIT(begun); begun++)
+	ACT(MAY_WRITE && USES_OLD, sent = BIT(begun); begun++)
 	ACT(sent && !is_paused, run_at_old(sent); sent = 0)
 	ACT(pending && IS_CONFIRMED, acknowledged = acknowledged | pending; pending = 0)
 	ACT(HAS_SESSION, copy_state(topology, tree); host = ATTENDED)
@@ -495,7 +496,8 @@ active proctype world()
 	ACT(AT_STEP(CATCH_UP) && P_HAS_ALL, seen_process = process; step = DETACH)
 	ACT(AT_STEP(DETACH), p_follows = false; step = VERIFY)
 	ACT(AT_STEP(VERIFY) && P_HAD_ALL, step = RECORD)
-	ACT(AT_STEP(RECORD) && cut_epoch == 0, cut_epoch = tree.epoch; cut_process = seen_process; forget())
+	ACT(AT_STEP(RECORD) && cut_epoch == 0,
+	    cut_epoch = tree.epoch; cut_process = seen_process; forget())
 	ACT(cut_epoch > 0 && IS_OPEN && NEW_IS_READY && IS_SAME_PROCESS, step = MAP)
 	ACT(step == MAP && FENCE_STANDS && MAY_MAP, map())
 	ACT(step == IDLE && tree.mapped && !is_cleaned && IS_INTACT && HAS_SPARE, step = CLEAN)
@@ -519,7 +521,8 @@ active proctype world()
 					      late = NOTHING; late_epoch = 0; late_process = 0)
 #endif
 #ifdef LATE_LABEL
-	ACT(late_label.epoch > 0 && LABEL_IS_DUE(late_label), write_label(late_label); late_label.epoch = 0)
+	ACT(late_label.epoch > 0 && LABEL_IS_DUE(late_label),
+	    write_label(late_label); late_label.epoch = 0)
 #endif
 	od
 }
