@@ -60,6 +60,7 @@ struct split {
 
 	/* split_cleanup.c */
 	uint64_t cleaning_us;	       /* when this coordinator began the clean-up */
+	bool has_saved[INSTANCES_MAX]; /* the instance of a target with replicas got BGSAVE */
 	uint64_t saved_s;	       /* the target's last snapshot before the clean-up */
 	uint64_t asked_us, flushed_us; /* when the last BGSAVE, and the last flush, was sent */
 };

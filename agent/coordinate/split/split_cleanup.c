@@ -22,10 +22,36 @@ static bool keep(struct split *s, const char *because)
 	return false;
 }
 
-/* Each of the next three functions returns true if the target has all keys, and keeps them through
+/* The full sync has left each instance a snapshot with all databases, and without the target's
+ * label. An instance that has restarted from it could not rejoin, so it is emptied. The others
+ * replace that snapshot. Returns true if all that answer have begun to. */
+static bool replace_snapshots(struct split *s, const struct primary_record *record)
+{
+	bool is_done = true;
+	for (uint32_t i = 0; i < s->plan.instance_count; i++) {
+		struct split_instance *instance = s->instances[i];
+		const struct replica_view *v = &instance->instance.view;
+		split_instance_poll(instance, SPLIT_POLL_MS, 0);
+		if (!split_instance_is_ready(instance, clock_now_us() - FRESH_US) ||
+		    !v->knows_keys) {
+			is_done &= s->has_saved[i] || instance->instance.failing_us != 0;
+		} else if (!v->has_label && v->key_count > instance->survey.key_count &&
+			   !v->role.is_linked &&
+			   strcmp(record->primary.address, s->plan.instances[i]) != 0) {
+			split_instance_lead(instance, SPLIT_KEEP_NOTHING);
+		} else if (v->has_label && !s->has_saved[i]) {
+			is_done = false;
+			s->has_saved[i] = !instance->survey.is_saving;
+			if (s->has_saved[i]) split_instance_save(instance);
+		}
+	}
+	return is_done;
+}
+
+/* Each of the following functions returns true if the target has all keys, and keeps them through
  * a restart. Otherwise it says why not. */
 
-static bool has_saved(struct split *s)
+static bool is_saved(struct split *s)
 {
 	struct split_instance *first = s->instances[0];
 	split_instance_poll(first, SPLIT_POLL_MS, 0);
@@ -44,8 +70,9 @@ static bool has_saved(struct split *s)
 
 static bool is_protected(struct split *s, const struct primary_record *record)
 {
+	const bool has_replaced = record != NULL && replace_snapshots(s, record);
 	if (record != NULL && record->intact_since != 0) return keep(s, "may have lost writes");
-	if (record != NULL && !record->alone && !record->is_unverified) return true;
+	if (has_replaced && !record->alone && !record->is_unverified) return true;
 	split_say(s, SPLIT_CLEANING, "waiting until pool %s is protected", s->plan.pool);
 	return false;
 }
@@ -63,7 +90,7 @@ static bool is_target_safe(struct split *s)
 		return keep(s, "was expanded before the split had ended");
 	if (s->plan.instance_count > 1 && pool_is_replicated(ring))
 		return is_protected(s, replicas_record(target, ring->servers->ring_name));
-	return strcmp(address, s->plan.instances[0]) == 0 ? has_saved(s)
+	return strcmp(address, s->plan.instances[0]) == 0 ? is_saved(s)
 							  : keep(s, "has another server");
 }
 

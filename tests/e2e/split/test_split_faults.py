@@ -121,6 +121,18 @@ def test_the_new_primary_dies_after_the_switch(world):
     writers.check()
 
 
+def test_an_instance_rejoins_from_the_snapshot_of_its_full_sync(world):
+    site, writers = loaded_site(world)
+    site.die_at("split mapped")
+    site.new[0].kill()
+    site.new[0].restart()
+    wait_for(lambda: set(key_counts(site.new[0])) == {0, N, 5}, 30, "the old snapshot")
+    site.agent.launch()
+    site.check_moved()
+    writers.check()
+    site.wait_well()
+
+
 def test_the_old_keys_stay_if_the_new_pool_has_lost_its_own(world):
     site = SplitSite(world, new=1)
     site.die_at("split mapped")
