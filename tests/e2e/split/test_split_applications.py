@@ -12,7 +12,7 @@ import time
 import pytest
 from list_writers import ListWriters
 
-from harness.clients.jobs import HERE, Application, job_line
+from harness.clients.jobs import FRAMEWORKS, HERE, Application, job_line
 from harness.env import scaled, wait_for
 from harness.pools.promotions import Fleet, info
 from harness.processes.ctl import RunningCtl
@@ -25,6 +25,8 @@ WAITING = 100  # jobs that are asked for and have not run
 LONGEST_PAUSE_S = 2
 ERROR_LINE = re.compile(r"^(?:error|enqueue failed): .*|^\[.*(?:ERROR|CRITICAL)/.*"
                         r"|.*Connection to \w+ lost.*", re.M)
+# With threads, Celery's worker rests for over a second whenever it has run its prefetched jobs.
+SOLO_CELERY = {"celery": (FRAMEWORKS["celery"][0], [*FRAMEWORKS["celery"][1], "--pool=solo"])}
 
 
 class Pages:
@@ -78,8 +80,9 @@ class Site:
                            timeout_ms=20000)  # the default
         self.fleet.start(agents=3, session_timeout_ms=None)
         proxies = [self.fleet.proxy, *map(plane.proxy, self.fleet.agents[:2])]
-        self.apps = [Application(world, name, proxies, node_clients, database=number)
-                     for name, number in (("celery", CELERY), ("bullmq", BULLMQ))]
+        self.apps = [Application(world, "celery", proxies, node_clients, SOLO_CELERY, job_ms=10,
+                                 database=CELERY),
+                     Application(world, "bullmq", proxies, node_clients, database=BULLMQ)]
         self.pages = [Pages(world, proxy) for proxy in proxies[1:]]
         self.lists = [ListWriters(world, proxies[:2], number, 0.02)
                       for number in (CELERY, BULLMQ, SESSIONS)]
