@@ -25,7 +25,7 @@ jobs=$(nproc)
 gate_workers=${E2E_JOBS:-$((jobs < 8 ? 2 * jobs : 16))}
 workers=${E2E_JOBS:-$((jobs < 4 ? 4 * jobs : 16))}
 # The folders and files of tests/e2e whose tests guard data. CI runs them under the sanitizers.
-data_tests='transition replicas backup dynomite caching faults/test_life.py faults/test_put_off.py
+data_tests='transition replicas backup split dynomite caching faults/test_life.py faults/test_put_off.py
 	redis/test_gone_waiter.py redis/test_redis_pops.py redis/test_redis_waits.py
 	redis/test_redis_wakeups.py cluster/test_cluster_redirections.py cluster/test_cluster_failures.py'
 parts=("${@:-all}")

@@ -22,6 +22,19 @@ static bool keep(struct split *s, const char *because)
 	return false;
 }
 
+/* An instance that the record names may have confirmed writes, whatever its last view says. */
+static bool has_restarted_with_copy(const struct split_instance *s,
+				    const struct primary_record *record)
+{
+	const struct replica_view *v = &s->instance.view;
+	bool is_recorded =
+	    record->is_unverified || strcmp(record->primary.address, s->instance.address) == 0;
+	for (uint32_t i = 0; i < record->follower_count; i++)
+		is_recorded |= instance_is(&s->instance, record->followers[i].process);
+	return !is_recorded && v->role.is_master && !v->has_label &&
+	       v->key_count > s->survey.key_count;
+}
+
 /* The full sync has left each instance a snapshot with all databases, and without the target's
  * label. An instance that has restarted from it could not rejoin, so it is emptied. The others
  * replace that snapshot. Returns true if all that answer have begun to. */
@@ -32,12 +45,9 @@ static bool replace_snapshots(struct split *s, const struct primary_record *reco
 		struct split_instance *instance = s->instances[i];
 		const struct replica_view *v = &instance->instance.view;
 		split_instance_poll(instance, SPLIT_POLL_MS, 0);
-		if (!split_instance_is_ready(instance, clock_now_us() - FRESH_US) ||
-		    !v->knows_keys) {
+		if (!split_instance_is_ready(instance, s->cleaning_us) || !v->knows_keys) {
 			is_done &= s->has_saved[i] || instance->instance.failing_us != 0;
-		} else if (!v->has_label && v->key_count > instance->survey.key_count &&
-			   !v->role.is_linked &&
-			   strcmp(record->primary.address, s->plan.instances[i]) != 0) {
+		} else if (has_restarted_with_copy(instance, record)) {
 			split_instance_lead(instance, SPLIT_KEEP_NOTHING);
 		} else if (v->has_label && !s->has_saved[i]) {
 			is_done = false;

@@ -33,6 +33,7 @@ def test_no_client_gets_an_error(world, old, new):
         assert not group.errors()
     site.check_moved()
     site.wait_well()
+    assert not any("MASTER MODE enabled" in redis.log_path.read_text() for redis in site.new[1:])
     log = site.ctl("log")
     assert "database 3 to pool new: copying" in log and "database 3 to pool new: done" in log
 
