@@ -31,7 +31,7 @@ def draw_faults(random, first):
     """[(stage, fault)], in the order of the stages. `first` is among them."""
     faults = [first, *random.sample([f for f in FAULTS if f != first], random.randint(0, 2))]
     stages = [Stage.BEFORE, Stage.ASKED, Stage.FENCED, Stage.FENCED, Stage.CUT, Stage.MAPPED]
-    early = {Nemesis.cut_off_host, Nemesis.flush_database_0}
+    early = {Nemesis.flush_database_0}  # the command refuses while a host or a server is away
     return sorted(((random.choice(stages if fault in early else stages[1:]), fault)
                    for fault in faults), key=lambda pair: pair[0])
 
@@ -105,8 +105,9 @@ def finish(split):
 def test_no_write_is_lost_in_splits_with_faults_and_aborts(world, plane):
     random, figures = world.random, Counter()
     say(f"seed {world.seed}")
+    # The switch waits for a silent host for lease_ms. It must go on while that host is away.
     hosts = Hosts(world, plane, on_error=random.choice(["close", "error"]),
-                  timeout_ms=int(scaled(6000)))
+                  timeout_ms=int(scaled(6000)), lease_ms=5000)
     groups = [ListWriters(world, hosts.proxies, STAYS, 5 * BUSY)]
     firsts = random.sample(FAULTS, len(FAULTS))  # so that each kind has its turn
     split = None
