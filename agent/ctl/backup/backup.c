@@ -111,10 +111,12 @@ static struct store_link *open_source(struct backup *b, const struct server_spec
 	return l;
 }
 
-static void describe_source(struct arena *a, struct store_link *l, struct saved_shard *out)
+static void describe_source(struct arena *a, struct download *d, struct saved_shard *out)
 {
+	struct store_link *l = d->link;
 	struct slice info = call_info(l);
 	const struct slice valkey = redis_info_field(info, SLICE("valkey_version"));
+	if (valkey.n > 0) d->valkey_version = printable_text(a, valkey);
 	out->instance = strrchr(arena_text(a, l->name), ' ') + 1;
 	out->version = arena_printf(
 	    a, "%s %s", valkey.n > 0 ? "Valkey" : "Redis",
@@ -147,7 +149,7 @@ static void save_servers(struct backup *b, uint32_t first, uint32_t count)
 					       .file = arena_printf(a, "%u.rdb", first + begun) };
 		downloads[begun] =
 		    (struct download){ .link = open_source(b, server), .path = path_of(b, shard) };
-		describe_source(a, downloads[begun].link, shard);
+		describe_source(a, &downloads[begun], shard);
 	}
 	for (uint32_t i = 0; i < begun; i++) download_begin(&downloads[i]);
 	for (uint32_t i = 0; i < begun; i++)

@@ -69,6 +69,11 @@ void download_begin(struct download *d)
 	if (d->file == NULL) fail_file(d);
 	/* With rdb-only, the server keeps no writes for us, and never counts us as in sync. */
 	link_ask(d->link, SERVER_RESP, SLICE("REPLCONF capa eof rdb-only 1\r\n"), NULL, NULL);
+	if (d->valkey_version != NULL) { /* otherwise it refuses what an old replica cannot read */
+		char command[80];
+		snprintf(command, sizeof(command), "REPLCONF version %.40s\r\n", d->valkey_version);
+		link_ask(d->link, SERVER_RESP, slice_of(command), NULL, NULL);
+	}
 	while (!links_failed(d->link->set) && server_conn_asked(d->link->conn) > 0)
 		io_loop_turn(&d->link->set->loop);
 	link_ask(d->link, SERVER_BYTES, SLICE("SYNC\r\n"), on_bytes, d);

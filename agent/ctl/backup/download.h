@@ -16,6 +16,7 @@ enum { DOWNLOAD_MARK_BYTES = 40 };
 struct download {
 	struct store_link *link;
 	const char *path;
+	const char *valkey_version; /* the server's; NULL: it is no Valkey */
 	bool is_done;
 
 	/* Private. */
