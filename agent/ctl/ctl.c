@@ -247,6 +247,21 @@ enum ctl_exit agents_read(struct ctl *c, struct arena *a, int64_t wanted, struct
 	return ctl_exit_of(hosts_read(c->client, a, wanted, out), "agents");
 }
 
+enum ctl_exit agents_check_live(struct ctl *c, const char *danger)
+{
+	struct arena a = { 0 };
+	struct host_statuses hosts = { 0 };
+	enum ctl_exit e = agents_read(c, &a, 0, &hosts);
+	array_each (host, hosts) {
+		if (host->live || e != CTL_OK) continue;
+		ctl_say("host %s is silent, and %s. Start its agent, or, if the host is dead: %s",
+			host->agent, danger, ADVISE(DEREGISTER, .host = host->agent));
+		e = CTL_REFUSED;
+	}
+	arena_fini(&a);
+	return e;
+}
+
 enum ctl_exit report_read(struct ctl *c, const char *pool, enum client_watch watch,
 			  struct fleet_status *out)
 {
@@ -285,6 +300,12 @@ void follow_begin(void)
 	struct sigaction act = { .sa_handler = follow_on_signal };
 	sigaction(SIGINT, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
+}
+
+void follow_end(void)
+{
+	signal(SIGINT, SIG_DFL);
+	signal(SIGTERM, SIG_DFL);
 }
 
 bool follow_is_stopped(void)

@@ -94,6 +94,8 @@ enum ctl_exit agents_read(struct ctl *c, struct arena *a, int64_t wanted,
 			  struct host_statuses *out);
 enum ctl_exit report_read(struct ctl *c, const char *pool, enum client_watch watch,
 			  struct fleet_status *out);
+/* Refuses if a host is silent. `danger` says what that host would do: "would ...". */
+enum ctl_exit agents_check_live(struct ctl *c, const char *danger);
 
 /* Print "twinringctl: ..." on stderr, without control characters. */
 void ctl_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -102,6 +104,7 @@ void ctl_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* From now on SIGINT and SIGTERM end follow_wait instead of the process. */
 void follow_begin(void);
+void follow_end(void);
 /* Has such a signal come? */
 bool follow_is_stopped(void);
 /* Go on after this error? Yes, if the store may come back. */

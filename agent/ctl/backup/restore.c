@@ -165,9 +165,9 @@ static enum ctl_exit change_mark(struct ctl *c, const char *pool, struct mark_ch
 						     .fn = edit_mark,
 						     .ctx = &mark,
 						     .done = what,
-						     .how = what,
 						     .wait = true,
-						     .is_quiet = true });
+						     .is_quiet = true,
+						     .is_guarded = true });
 }
 
 /* A failure does not matter: a restore that cannot reach a primary has ended by itself. */
@@ -227,15 +227,28 @@ static void check_target(struct restore *r, bool continues)
 	if (!calls_failed(&r->calls)) target_warn_of_gaps(r->target, &r->manifest);
 }
 
+static void check_closed_everywhere(struct restore *r, struct ctl *c)
+{
+	struct fleet_status report;
+	if (report_read(c, r->order->pool, CLIENT_ONCE, &report) != CTL_OK)
+		links_fail(&r->calls.links, "it is not known whether all hosts have closed it");
+	else if (report.pools.items->tree.blocked_on.count > 0)
+		links_fail(&r->calls.links, "a host has not closed it: %s",
+			   report.pools.items->tree.blocked_on.items[0]);
+	fleet_status_fini(&report);
+}
+
 /* A write may have come between the first check and the moment at which all proxies refused it. */
-static enum ctl_exit close_target(struct restore *r, struct ctl *c)
+static enum ctl_exit close_target(struct restore *r, struct ctl *c, bool continues)
 {
 	const char *pool = r->order->pool;
-	const enum ctl_exit e =
-	    change_mark(c, pool, (struct mark_change){ .to = r->mark }, "restore begun");
+	const struct mark_change mark = { .from = continues ? r->mark : NULL, .to = r->mark };
+	const enum ctl_exit e = change_mark(c, pool, mark, "restore begun");
 	if (e != CTL_OK) return e;
-	target_check_empty(r->target, server_database(r, r->order->into));
+	check_closed_everywhere(r, c);
+	if (!continues) target_check_empty(r->target, server_database(r, r->order->into));
 	if (!calls_failed(&r->calls)) return CTL_OK;
+	if (continues) return CTL_FAILED;
 	const struct mark_change back = { .from = r->mark };
 	return change_mark(c, pool, back, "restore refused") == CTL_OK ? CTL_REFUSED : CTL_FAILED;
 }
@@ -263,7 +276,7 @@ static enum ctl_exit run_steps(struct restore *r, struct ctl *c, bool continues)
 		else out_line("%s: the checks have passed, and nothing was written", pool);
 		return CTL_OK;
 	}
-	enum ctl_exit e = continues ? CTL_OK : close_target(r, c);
+	enum ctl_exit e = close_target(r, c, continues);
 	if (e != CTL_OK) return e;
 	if (!take_over(r, c)) return CTL_REFUSED;
 	copy_shards(r, c);
@@ -289,9 +302,11 @@ static enum ctl_exit restore_into(struct restore *r, struct ctl *c, const struct
 			ADVISE(SEE_STATUS, .pool = v->name));
 		return CTL_REFUSED;
 	}
+	enum ctl_exit e = agents_check_live(c, "would let clients use the target meanwhile");
+	if (e != CTL_OK) return e;
 	struct target target = target_open(&r->calls, c, v);
 	r->target = &target;
-	const enum ctl_exit e = run_steps(r, c, running != NULL);
+	e = run_steps(r, c, running != NULL);
 	reader_end(&r->calls, &r->reader);
 	target_fini(&target);
 	r->target = NULL;

@@ -4,6 +4,7 @@
 
 #include "agent/view/out.h"
 #include "agent/view/replica_status.h"
+#include "common/base/clock.h"
 #include "common/client/foreign_client.h"
 #include "common/model/pool/own_names.h"
 #include "common/model/pool/replication.h"
@@ -12,6 +13,8 @@
 #include "common/proto/redis/redis_replies.h"
 
 #define TEST_KEY SLICE(REDIS_TEST_PREFIX "restore")
+
+enum { SNAPSHOT_POLL_US = 50000 };
 
 struct target target_open(struct calls *calls, struct ctl *c, const struct pool_view *v)
 {
@@ -150,7 +153,9 @@ void target_warn_of_gaps(struct target *t, const struct manifest *m)
 	array_each (s, t->servers) {
 		const struct texts loaded = call_modules(s->link);
 		array_each (module, modules)
-			if (!calls_failed(t->calls) && !has_text(loaded, *module))
+			/* Valkey 9.1 lists its own script engine as a module. */
+			if (!calls_failed(t->calls) && !has_text(loaded, *module) &&
+			    !text_eq(*module, "lua"))
 				out_note("warning: %s does not list the module %s; a key of that "
 					 "module would stop the restore",
 					 s->link->name, *module);
@@ -216,6 +221,35 @@ void target_await_replicas(struct target *t)
 				   s->link->name);
 }
 
+/* Returns INFO as it is afterwards. */
+static struct slice await_snapshot(struct store_link *l)
+{
+	struct slice info = call_info(l);
+	for (; info_number(info, "rdb_bgsave_in_progress") != 0; info = call_info(l))
+		clock_sleep_us(SNAPSHOT_POLL_US);
+	return info;
+}
+
+/* A server that only writes snapshots may take an hour until its next one. */
+static void save_snapshot(struct store_link *l)
+{
+	const struct slice points = try_command(l, SLICE("CONFIG"), SLICE("GET"), SLICE("save"));
+	if (resp_text(resp_element(points, 1)).n == 0 ||
+	    info_number(await_snapshot(l), "aof_enabled") != 0)
+		return;
+	const struct slice reply = try_command(l, SLICE("BGSAVE"));
+	if (redis_refuses_command(reply))
+		out_note(
+		    "warning: %s refuses BGSAVE, so a crash before its next snapshot loses the "
+		    "restored keys",
+		    l->name);
+	else if (resp_is_error(reply) &&
+		 !slice_begins(reply, SLICE("-ERR Background save already")))
+		link_refused(l, "BGSAVE", reply);
+	else if (!redis_info_is(await_snapshot(l), "rdb_last_bgsave_status", "ok"))
+		links_fail(l->set, "%s cannot save a snapshot; see its log", l->name);
+}
+
 void target_finish(struct target *t)
 {
 	target_select(t, t->pool->redis_db);
@@ -226,6 +260,7 @@ void target_finish(struct target *t)
 		if (info_number(call_info(s->link), "evicted_keys") > s->evicted_keys)
 			links_fail(s->link->set, "%s has evicted keys; give it more memory",
 				   s->link->name);
+		if (!s->is_protected) save_snapshot(s->link);
 	}
 	target_await_replicas(t);
 }

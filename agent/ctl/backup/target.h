@@ -50,7 +50,7 @@ void target_load_functions(struct target *t, struct store_link *reader);
 void target_select(struct target *t, uint64_t database);
 /* Waits until a replica of each protected server has all that was written. */
 void target_await_replicas(struct target *t);
-/* After the last key: from now on a failover loses none, and none has been evicted. */
+/* After the last key: from now on a failover or a restart loses none, and none has been evicted. */
 void target_finish(struct target *t);
 
 #endif

@@ -313,16 +313,13 @@ static enum ctl_exit wait_for(struct waiting w)
 	bool over = false;
 	follow_begin();
 	enum ctl_exit e = poll_pool(&w, &over);
-	while (!over && follow_goes_on(c, e)) {
-		if (!follow_wait(c, CHECK_MS)) {
-			close_line(&w);
-			ctl_say("%s: no longer waiting; the change goes on: %s", pool,
-				ADVISE(SEE_STATUS, .pool = pool));
-			return CTL_FAILED;
-		}
-		e = poll_pool(&w, &over);
-	}
-	return e;
+	while (!over && follow_goes_on(c, e) && follow_wait(c, CHECK_MS)) e = poll_pool(&w, &over);
+	follow_end(); /* the command may have further steps */
+	if (!follow_is_stopped() && (over || !follow_goes_on(c, e))) return e;
+	close_line(&w);
+	ctl_say("%s: no longer waiting; the change goes on: %s", pool,
+		ADVISE(SEE_STATUS, .pool = pool));
+	return CTL_FAILED;
 }
 
 enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version, bool is_quiet)

@@ -20,6 +20,7 @@
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/neighbour_guard.h"
 #include "agent/ctl/spec/new_settings.h"
+#include "agent/ctl/spec/order_guard.h"
 #include "agent/ctl/spec/peak_warnings.h"
 #include "agent/ctl/spec/reach_guard.h"
 #include "agent/ctl/spec/replica_guard.h"
@@ -680,7 +681,7 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 	draft_tell_indexes(d, wanted);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
 	if (e != CTL_OK) return e;
-	if (!d->change->is_split && single_guard_hides_database(c, d->now, wanted))
+	if (!d->change->is_guarded && single_guard_hides_database(c, d->now, wanted))
 		d->cost.kind = COST_UNREACHABLE;
 	const bool has_dangers = draft_tell_dangers(c, d, wanted);
 	if (has_dangers && !lose) {
@@ -786,7 +787,9 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 		e = spec_check(c, now, scratch_slice(&d.text),
 			       change->label != NULL ? change->label : path, &wanted, NULL);
 	if (wanted != NULL) {
-		e = draft_weigh(c, &d, wanted);
+		e = change->is_guarded || order_guard_allows(now, wanted->pool)
+			? draft_weigh(c, &d, wanted)
+			: CTL_REFUSED;
 		if (e == CTL_OK) draft_try_new(&d, wanted);
 		if (e == CTL_OK) new_settings_warn(view_goal(now), wanted);
 		if (e == CTL_OK) gutter_rights_warn(view_goal(now), wanted->pool);

@@ -33,7 +33,7 @@ struct spec_change {
 	bool wait;	      /* follow it until it is done                              */
 	bool is_applied;      /* by `pool apply`, as the Helm chart does it */
 	bool is_quiet;	      /* it is a step of another command: print nothing on stdout */
-	bool is_split;	      /* by `split`, which has made the pool that gets the database */
+	bool is_guarded;      /* by `split` or `restore`, which check their own options */
 	/* With `wait`: then wait for the copy `copy` of this server to be in step. NULL: for none.
 	 */
 	const char *copies_of;

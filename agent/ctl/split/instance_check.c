@@ -37,6 +37,14 @@ static struct instance *read_instance(struct calls *calls, struct store_link *l,
 	return out;
 }
 
+/* A server without ACL DRYRUN answers with an error, and is believed to allow it. */
+static bool forbids_flush(struct store_link *l, const char *user)
+{
+	return slice_begins(
+	    try_command(l, SLICE("ACL"), SLICE("DRYRUN"), slice_of(user), SLICE("FLUSHDB")),
+	    SLICE("$"));
+}
+
 static void check_primary(struct calls *calls, struct store_link *l, const struct instance *primary,
 			  struct split_survey *survey)
 {
@@ -75,6 +83,8 @@ static void check_new(struct calls *calls, const struct instance *primary,
 				   "%s starts as a replica, which only suits a pool with replicas. "
 				   "Remove `replicaof` from its file, and restart it",
 				   address);
+		else if (forbids_flush(l, user))
+			links_fail(&calls->links, "%s forbids FLUSHDB", address);
 		else if (!split_survey_admits(primary, instance, target->moving.accept_worse, why))
 			links_fail(&calls->links, "%s", why);
 		texts_add(&calls->arena, &processes, instance->view.role.process);
@@ -97,6 +107,7 @@ enum ctl_exit instances_check(struct ctl *c, const struct pool_view *source,
 					    : instance_address(a, &ring->servers->endpoint);
 	const struct instance *primary = read_instance(&calls, l, address, user);
 	check_primary(&calls, l, primary, &survey);
+	if (forbids_flush(l, user)) links_fail(&calls.links, "%s forbids FLUSHDB", address);
 	check_new(&calls, primary, target, user);
 	if (!calls_failed(&calls))
 		out_note("database %u has %llu keys. Until the switch, each new instance holds all "

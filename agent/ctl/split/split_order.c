@@ -44,7 +44,7 @@ static enum ctl_exit write_mapping(struct ctl *c, const char *source, struct map
 						     .ctx = &m,
 						     .done = done,
 						     .is_quiet = true,
-						     .is_split = true });
+						     .is_guarded = true });
 }
 
 /* Wait until the coordinator has applied the spec, and has no split left. */
@@ -93,23 +93,6 @@ static bool may_give(const struct split_order *o, const struct pool_view *v)
 	else may = true;
 	arena_fini(&a);
 	return may;
-}
-
-/* The proxies of a host that misses the switch refuse the whole pool. */
-static enum ctl_exit check_hosts(struct ctl *c)
-{
-	struct arena a = { 0 };
-	struct host_statuses hosts = { 0 };
-	enum ctl_exit e = agents_read(c, &a, 0, &hosts);
-	array_each (host, hosts) {
-		if (host->live || e != CTL_OK) continue;
-		ctl_say("host %s is silent, and would refuse the pool after the split. Start its "
-			"agent, or, if the host is dead: %s",
-			host->agent, ADVISE(DEREGISTER, .host = host->agent));
-		e = CTL_REFUSED;
-	}
-	arena_fini(&a);
-	return e;
 }
 
 static void tell_effects(const struct split_order *o, const struct pool_spec *source)
@@ -210,7 +193,7 @@ static enum ctl_exit order_split(struct ctl *c, const struct split_order *o,
 	struct scratch text = { 0 };
 	char path[STORE_PATH_MAX];
 	enum ctl_exit e = may_give(o, source) ? check_name(c, o, source) : CTL_REFUSED;
-	if (e == CTL_OK) e = check_hosts(c);
+	if (e == CTL_OK) e = agents_check_live(c, "would refuse the pool after the split");
 	if (e == CTL_OK) e = target_spec_write(o, source, &text);
 	if (e == CTL_OK) e = check_all(c, o, source, scratch_slice(&text));
 	if (e == CTL_OK) tell_effects(o, view_pool(source));

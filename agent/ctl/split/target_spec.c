@@ -13,6 +13,8 @@ static const char *const carried_options[] = {
 	"allow_scripts",
 	"keyless_scripts",
 	"allow_config",
+	"transactions",
+	"keys_together",
 	"inflight_max",
 	"value_max",
 	"keepalive",

@@ -3,18 +3,19 @@
 import json
 import os
 import random
+import signal
 import time
 
 import pytest
 
-from backups import (FAILED, LIBRARY, OK, REDIS, REFUSED, HeldRestore, Store, manifest_of,
-                     snapshot_contents)
+from backups import (FAILED, FAR_MS, LIBRARY, OK, REDIS, REFUSED, HeldRestore, Store, contents_of,
+                     manifest_of, snapshot_contents)
 from harness.clients.wire import bulk, command
 from harness.env import wait_for
 from harness.pools import incidents
 from harness.pools.promotions import QUICK, CountingWriter
 from harness.processes import programs
-from harness.processes.agent import FollowingProxy
+from harness.processes.agent import Agent, FollowingProxy
 from harness.processes.ctl import ctl
 
 KINDS = [program for program in programs.given() if program.protocol == "redis"] or [REDIS]
@@ -103,6 +104,8 @@ def test_a_killed_restore_stays_closed_and_goes_on(world, saved):
     assert "is being restored" in target.fails(REFUSED, "backup", "p", world.dir / "b")
     assert "cannot change during a restore" in target.fails(
         REFUSED, "expand", "p", world.redis(1)[0].text, "s2", "--lose-keys")
+    for words in (("set", "p", "restoring="), ("rollback", "p")):
+        assert "would open it too early" in target.fails(REFUSED, "pool", *words)
     assert "another backup" in target.fails(REFUSED, "restore", Store(world, 1).save(), "p")
     assert target.try_ctl("status", "--check").returncode == FAILED
 
@@ -124,6 +127,45 @@ def test_an_earlier_run_writes_nothing_once_the_pool_is_open(world, saved, aband
     assert target.ask(("FLUSHALL",)) == [OK]
     assert held.go_on() == FAILED
     assert target.contents() == {}
+
+
+def test_ctrl_c_ends_it(world, saved):
+    target = Store(world, 1)
+    held = HeldRestore(target, saved[0])
+    held.ctl.signal(signal.SIGINT)
+    assert held.go_on() == -signal.SIGINT
+    assert target.ask(("GET", "string:1")) == [LOADING]
+
+
+def test_a_silent_host_is_named(world, saved):
+    target = Store(world, 1)
+    other = world.add(Agent(world.dir, "other", f"file:{target.tree}", id="other")).launch()
+    target.wait(lambda: "other" in target.ctl("status", "--verbose"), "the second host")
+    other.kill()
+    target.wait(lambda: "silent" in target.ctl("status"), "the silence")
+    assert "host other is silent" in target.fails(REFUSED, "restore", saved[0], "p")
+    assert target.contents() == {}
+
+
+def test_a_server_without_replicas_has_the_keys_in_its_snapshot(world, saved):
+    folder, wanted = saved
+    data = world.dir / "data"
+    data.mkdir()
+    Store(world, 1, server_options=["--dir", data, "--dbfilename", "d.rdb", "--save", "3600 1"]
+          ).ctl("restore", folder, "p")
+    reader = programs.start(world, REDIS, 1, ["--dir", data, "--dbfilename", "d.rdb"])
+    assert contents_of(reader) == wanted
+
+
+@by_kind
+def test_fields_keep_their_deadlines(world, program):
+    source, target = Store(world, 1, program=program), Store(world, 1, program=program)
+    _, reply = source.ask(("HSET", "h", "f", 1), ("HPEXPIREAT", "h", FAR_MS, "FIELDS", 1, "f"))
+    if reply.startswith(b"-"):
+        pytest.skip("this server has no field TTLs")
+    said = target.warnings("restore", source.save(), "p", "--server", program.path)
+    assert "warning" not in said
+    assert target.ask(("HPEXPIRETIME", "h", "FIELDS", 1, "f")) == [b"*1\r\n:%d\r\n" % FAR_MS]
 
 
 def test_a_failover_interrupts_it_and_loses_nothing(world, saved):

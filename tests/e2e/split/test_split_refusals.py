@@ -47,11 +47,21 @@ def test_mistakes_in_the_command(world):
     (["--databases", "4"], "has 4 databases"),
     (["--maxmemory-policy", "allkeys-lru"], "evicts keys which the primary keeps"),
     (["--user", "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof"], "forbids REPLICAOF"),
+    (["--user", "default", "on", "nopass", "~*", "&*", "+@all", "-flushdb"], "forbids FLUSHDB"),
     (["--replicaof", "127.0.0.1", "1"], "is a replica of 127.0.0.1:1"),
     (["--replicaof", "127.0.0.1", "0"], "Remove `replicaof` from its file"),
-], ids=["memory", "databases", "eviction", "rights", "replica", "detached"])
+], ids=["memory", "databases", "eviction", "rights", "flush", "replica", "detached"])
 def test_an_unfit_instance(world, options, text):
     check_refused(SplitSite(world, old=1, new=world.redis(1, options=options)), text)
+
+
+def test_another_change_does_not_end_the_split(world):
+    site = SplitSite(world, old=1, new=1)
+    site.begin_held()
+    for words in (("set", "p", "databases="), ("rollback", "p")):
+        assert "would end the split of database 3" in site.fails(REFUSED, "pool", *words)
+    site.release_copy()
+    site.check_moved()
 
 
 def write_by_hand(site, pool, **more):
