@@ -5,6 +5,14 @@
 enum {
 	UNSENT_MAX = 8 << 20, /* bytes that wait for the target, before the reader must wait */
 	UNCONFIRMED_MAX = 32 << 20, /* a primary drops a replica that falls far behind */
+	PAGES = 4, /* that are copied at once, so that no server waits for the other */
+};
+
+/* The keys of one reply to SCAN. */
+struct page {
+	struct scratch reply;
+	struct arena keys;
+	size_t open_keys;
 };
 
 struct database_copy {
@@ -15,11 +23,14 @@ struct database_copy {
 	bool has_deadlines;
 	uint64_t found_keys, unconfirmed_bytes;
 	struct scratch next_page; /* the reply to SCAN */
+	bool is_scanning;
+	struct page pages[PAGES];
 	struct scratch request;
 };
 
 struct copied_key {
 	struct database_copy *copy;
+	struct page *page;
 	struct slice name;
 	int64_t deadline_ms; /* Unix time; 0 or less: none */
 	struct store_link *owner;
@@ -42,6 +53,7 @@ static void refuse_key(const struct copied_key *key, struct store_link *l, struc
 static void on_restored(void *ctx, const struct server_answer *a)
 {
 	const struct copied_key *key = ctx;
+	key->page->open_keys--;
 	if (!link_got(key->owner, a)) return;
 	if (slice_begins(a->bytes, SLICE("-BUSYKEY"))) key->copy->counts->present++;
 	else if (resp_is_error(a->bytes)) refuse_key(key, key->owner, a->bytes);
@@ -60,6 +72,7 @@ static void on_dump(void *ctx, const struct server_answer *a)
 	struct copied_key *key = ctx;
 	struct database_copy *k = key->copy;
 	char deadline[24] = "0";
+	key->page->open_keys--;
 	if (!link_got(k->reader, a) || resp_is_nil(a->bytes)) return;
 	k->found_keys++;
 	if (resp_is_error(a->bytes)) refuse_key(key, k->reader, a->bytes);
@@ -71,6 +84,7 @@ static void on_dump(void *ctx, const struct server_answer *a)
 		snprintf(deadline, sizeof(deadline), "%lld", (long long)key->deadline_ms);
 	key->owner = k->target->servers.items[ring_lookup(k->target->ring, key->name, NULL)].link;
 	k->unconfirmed_bytes += key->name.n + a->bytes.n;
+	key->page->open_keys++;
 	ask(k, key->owner, on_restored, key,
 	    RESP_WORDS(SLICE("RESTORE"), key->name, slice_of(deadline), resp_text(a->bytes),
 		       SLICE("ABSTTL")));
@@ -79,6 +93,7 @@ static void on_dump(void *ctx, const struct server_answer *a)
 static void on_page(void *ctx, const struct server_answer *a)
 {
 	struct database_copy *k = ctx;
+	k->is_scanning = false;
 	if (link_got(k->reader, a)) scratch_puts(&k->next_page, a->bytes);
 }
 
@@ -86,8 +101,9 @@ static void ask_page(struct database_copy *k, uint64_t cursor)
 {
 	char text[24];
 	snprintf(text, sizeof(text), "%llu", (unsigned long long)cursor);
+	k->is_scanning = true;
 	ask(k, k->reader, on_page, k,
-	    RESP_WORDS(SLICE("SCAN"), slice_of(text), SLICE("COUNT"), SLICE("4000")));
+	    RESP_WORDS(SLICE("SCAN"), slice_of(text), SLICE("COUNT"), SLICE("1000")));
 }
 
 static void pace_reader(void *ctx)
@@ -98,19 +114,27 @@ static void pace_reader(void *ctx)
 	server_conn_hold(k->reader->conn, unsent > UNSENT_MAX);
 }
 
-/* Copies the keys of k->next_page, and gets the page after it, if there is one. */
-static void copy_page(struct database_copy *k)
+static void page_fini(struct page *p)
 {
-	struct arena a = { 0 };
-	struct scratch reply = k->next_page;
+	scratch_fini(&p->reply);
+	arena_fini(&p->keys);
+}
+
+/* Begins to copy the keys of k->next_page, and asks for the page after it, if there is one. */
+static void copy_page(struct database_copy *k, struct page *p)
+{
 	struct scan_page page = { 0 };
+	page_fini(p);
+	*p = (struct page){ .reply = k->next_page };
 	k->next_page = (struct scratch){ 0 };
-	if (!redis_scan_read(scratch_slice(&reply), &page))
-		link_refused(k->reader, "SCAN", scratch_slice(&reply));
-	struct copied_key *key = arena_alloc(&a, (page.elements.left + 1) * sizeof(*key));
+	if (!redis_scan_read(scratch_slice(&p->reply), &page))
+		link_refused(k->reader, "SCAN", scratch_slice(&p->reply));
+	if (page.cursor != 0) ask_page(k, page.cursor);
+	struct copied_key *key = arena_alloc(&p->keys, (page.elements.left + 1) * sizeof(*key));
 	for (; page.elements.left > 0; key++) {
-		*key =
-		    (struct copied_key){ .copy = k, .name = resp_text(resp_next(&page.elements)) };
+		*key = (struct copied_key){ .copy = k,
+					    .page = p,
+					    .name = resp_text(resp_next(&page.elements)) };
 		if (resp_key_is_ours(key->name)) {
 			k->found_keys++;
 			continue;
@@ -119,12 +143,18 @@ static void copy_page(struct database_copy *k)
 			ask(k, k->reader, on_deadline, key,
 			    RESP_WORDS(SLICE("PEXPIRETIME"), key->name));
 		ask(k, k->reader, on_dump, key, RESP_WORDS(SLICE("DUMP"), key->name));
+		p->open_keys++;
 	}
-	/* Behind the dumps, so that the reader scans while the target restores. */
-	if (page.cursor != 0) ask_page(k, page.cursor);
-	links_wait(&k->calls->links);
-	scratch_fini(&reply);
-	arena_fini(&a);
+}
+
+/* Waits for the next reply to SCAN, and until `room` is free for it. False: there is none. */
+static bool await_page(struct database_copy *k, const struct page *room)
+{
+	while (!calls_failed(k->calls) && (k->is_scanning || room->open_keys > 0)) {
+		io_loop_turn(&k->calls->links.loop);
+		if (k->target != NULL) pace_reader(k);
+	}
+	return !calls_failed(k->calls) && k->next_page.n > 0;
 }
 
 void keys_copy(struct calls *c, struct store_link *reader, const struct info_database *database,
@@ -134,16 +164,17 @@ void keys_copy(struct calls *c, struct store_link *reader, const struct info_dat
 				   .has_deadlines = database->expires > 0 };
 	call_select(reader, database->number);
 	ask_page(&k, 0);
-	links_wait(&c->links);
 	c->links.on_turn = target != NULL ? pace_reader : NULL;
 	c->links.ctx = &k;
-	while (k.next_page.n > 0 && !calls_failed(c)) {
-		copy_page(&k);
+	for (size_t i = 0; await_page(&k, &k.pages[i]); i = (i + 1) % PAGES) {
+		copy_page(&k, &k.pages[i]);
 		if (target == NULL || k.unconfirmed_bytes < UNCONFIRMED_MAX) continue;
 		target_await_replicas(target);
 		k.unconfirmed_bytes = 0;
 	}
+	links_wait(&c->links);
 	c->links.on_turn = NULL;
+	for (size_t i = 0; i < PAGES; i++) page_fini(&k.pages[i]);
 	if (database->keys > k.found_keys) counts->expired += database->keys - k.found_keys;
 	scratch_fini(&k.next_page);
 	scratch_fini(&k.request);

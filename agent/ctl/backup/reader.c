@@ -40,6 +40,7 @@ static struct texts arguments(struct calls *c, const struct snapshot_reader *r, 
 		{ "--save", "" },
 		{ "--rdbcompression", "no" }, /* of dumps */
 		{ "--rdbchecksum", "no" },    /* the manifest's was checked */
+		{ "--latency-tracking", "no" },
 		{ "--loglevel", "warning" },
 		{ "--databases", arena_printf(&c->arena, "%lld", databases) },
 		{ "--replicaof", "127.0.0.1", "0" }, /* nothing can listen at port 0 */
