@@ -91,6 +91,7 @@ def test_usr2_takes_a_proxy_into_a_fleet(world):
     pid = int(served.proxy.log().partition(" is serving: ")[0].split()[-1])
     try:
         assert served.client.mc_get(b"k") == b"v"
-        wait_for(lambda: "1 proxy on 1 host" in ctl("--source", tree, "status").stdout, 30, "status")
+        wait_for(lambda: "1 proxy on 1 host" in ctl("--source", tree, "status").stdout, 30,
+                 "status")
     finally:
         os.kill(pid, signal.SIGKILL)

@@ -36,7 +36,8 @@ class SplitSite(OperatedPool):
 
     def __init__(self, world, old=2, new=2, program=REDIS, login=(), **options):
         def started(count):
-            return programs.start(world, program, count, NO_DELAY) if isinstance(count, int) else count
+            is_number = isinstance(count, int)
+            return programs.start(world, program, count, NO_DELAY) if is_number else count
         self.old, self.new, self.login = started(old), started(new), login
         first, *rest = self.old
         server = {"name": "s0", "host": first.host, "port": first.port,

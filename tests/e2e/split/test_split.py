@@ -92,7 +92,8 @@ def test_keyspace_notifications_and_loaded_scripts_go_on(world):
     subscriber.resp("SUBSCRIBE", "__keyevent@3__:expired")
     assert "hz" in site.split()
     site.check_moved()
-    assert site.ask(N, ("SET", "brief", 1, "PX", 1), ("EVALSHA", decode(digest), 0)) == [OK, b":7\r\n"]
+    replies = site.ask(N, ("SET", "brief", 1, "PX", 1), ("EVALSHA", decode(digest), 0))
+    assert replies == [OK, b":7\r\n"]
     assert decode(subscriber.resp_raw())[2] == b"brief"
     assert decode(site.new[1].call("CONFIG", "GET", "notify-keyspace-events"))[1] == b"xE"
 
@@ -198,7 +199,8 @@ def test_a_backup_has_the_database_once(world):
         assert "the pool new" in site.warnings("backup", "p", world.dir / "old")
     site.ctl("backup", "new", world.dir / "new")
     for folder, keys in (("old", 2 * len(KEYS)), ("new", len(KEYS))):
-        assert json.loads(site.ctl("--json", "restore", "--verify", world.dir / folder))["keys"] == keys
+        said = site.ctl("--json", "restore", "--verify", world.dir / folder)
+        assert json.loads(said)["keys"] == keys
     site.check_moved()
     site.new[0].call("EVAL", "redis.call('SELECT', 3) redis.call('DEL', unpack(ARGV))", 0, *KEYS)
     assert site.ask(N, ("GET", KEYS[0])) == [bulk(None)]
