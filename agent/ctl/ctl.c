@@ -288,6 +288,7 @@ void ctl_say(const char *format, ...)
 
 /* The handler's; there is no other way to reach it. */
 static volatile sig_atomic_t follow_stopped;
+static unsigned follow_depth; /* calls of follow_begin() without their follow_end() */
 
 static void follow_on_signal(int signal)
 {
@@ -298,12 +299,14 @@ static void follow_on_signal(int signal)
 void follow_begin(void)
 {
 	struct sigaction act = { .sa_handler = follow_on_signal };
+	follow_depth++;
 	sigaction(SIGINT, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
 }
 
 void follow_end(void)
 {
+	if (--follow_depth > 0) return;
 	signal(SIGINT, SIG_DFL);
 	signal(SIGTERM, SIG_DFL);
 }
