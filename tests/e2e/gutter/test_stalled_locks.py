@@ -25,11 +25,11 @@ def is_error(reply):
     return reply.startswith((b"-", b"SERVER_ERROR"))
 
 
-def locked(world, protocol, **options):
+def locked(world, protocol, has_relays=True, **options):
     """Returns the site, a client, a held lock of the server s0, and another key of that server."""
     site = GutterSite(world, protocol, on_error="miss", timeout_ms=2000,
                       **{"gutter_ms": 3600000, **options})
-    site.start()
+    site.start(has_relays=has_relays)
     lock, other = site.keys(0, 2)
     client = site.client()
     client.set_all([lock], b"holder")
@@ -68,8 +68,9 @@ def test_a_held_lock_outlasts_a_stall(world, protocol, is_known):
 @pytest.mark.parametrize("form, seconds", [(0, 0), (1, 0), (2, 0),
                                            pytest.param(0, 13, marks=pytest.mark.slow)])
 def test_a_lock_that_is_taken_after_its_error_is_released(world, protocol, form, seconds):
-    """Other connections that owe replies are closed after 10 s."""
-    site, client, _, free = locked(world, protocol)
+    """Other connections that owe replies are closed after 10 s. A relay could delay the reply
+    until a new connection has killed the old one."""
+    site, client, _, free = locked(world, protocol, has_relays=False)
     request = lock_requests(protocol, free)[form]
     site.servers[0].pause()
     assert is_error(ask(client, request))

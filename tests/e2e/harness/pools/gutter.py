@@ -65,11 +65,11 @@ class GutterSite:
         self.relays = {}
         self.proxy = None
 
-    def start(self, threads=2, **kw):
+    def start(self, threads=2, has_relays=True, **kw):
         """One more proxy. The first is `self.proxy`."""
-        relays = [self.world.relay(s.addr) for s in self.servers]
-        proxy = self.world.proxy({"p": pool(self.protocol, relays, **self.options)},
-                                 threads=threads, **kw)
+        relays = [self.world.relay(s.addr) for s in self.servers if has_relays]
+        spec = pool(self.protocol, relays or self.servers, **self.options)
+        proxy = self.world.proxy({"p": spec}, threads=threads, **kw)
         self.relays[proxy] = relays
         self.proxy = self.proxy or proxy
         return proxy
