@@ -82,8 +82,9 @@ def test_every_name_of_the_last_release_is_offered(world):
 
 
 def test_every_key_is_still_an_option():
-    """The reference pages are made from the tables that the programs read files with."""
-    text = "".join(p.read_text() for p in (env.ROOT / "deploy/doc/reference").glob("*.md"))
+    """These pages are made from the tables that the programs read files and messages with."""
+    text = "".join(p.read_text() for p in [*(env.ROOT / "deploy/doc/reference").glob("*.md"),
+                                           env.ROOT / "proxy/process/control/agent-methods.md"])
     known = set(re.findall(r"(?=`([\w ]+)`)", text)) | set(re.findall(r"^#+ (\w+)$", text, re.M))
     assert set(lines("keys.txt")) <= known
 

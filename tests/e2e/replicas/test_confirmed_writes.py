@@ -207,6 +207,7 @@ def test_subscribers_do_not_see_the_channel(world):
         assert decode(listener.resp("PSUBSCRIBE", "*"))[2] == 2
         assert decode(direct.resp("SUBSCRIBE", "twinring:copies"))[2] == 1
         assert c.resp("SET", "k", 1) == OK and c.resp("WAIT", 1, 0) == b":1\r\n"
+        pair.primary.call("PUBLISH", "twinring:copies", "")  # as the proxy does on the slow path
         assert decode(direct.resp_raw()) == [b"message", b"twinring:copies", b""]
         lookalike = b"\r\n$15\r\ntwinring:copies\r\n$0\r\n"
         assert c.resp("PUBLISH", "news", lookalike) == b":1\r\n"
