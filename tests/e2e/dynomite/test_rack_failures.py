@@ -385,7 +385,7 @@ def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
     print(f"{protocol} {level}: the proxy grew by {(most - before) >> 20} MiB")
     # `unheard_max` counts the 32 MiB of the writes, not what the proxy keeps for each. A memcached
     # write also passes a SpoolRoute, which has its own request and copy of a small value, so that
-    # it can keep a delete. reference/performance.md has the figures: 83 and 182 MiB.
+    # it can keep a delete. tests/bench/README.md has the figures.
     assert most - before < (112 if protocol == "redis" else 240) << 20
     assert own.count("missed_writes") > 0
     stopped.proxy.resume()
