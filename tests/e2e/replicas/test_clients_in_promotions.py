@@ -225,7 +225,8 @@ def strand_pops(world, plane):
     c, [replica] = client_of(world, fleet), fleet.replicas()
     assert c.resp("RPUSH", "q", *JOBS) == b":20\r\n"
     replica.pause()
-    assert all(r.startswith(b"-UNCONFIRMED ") for r in c.resp_all([("LPOP", "q")] * 10))
+    replies = c.resp_all([("LPOP", "q")] * 10)
+    assert all(r.startswith(b"-UNCONFIRMED ") for r in replies), replies
     return fleet, replica
 
 
