@@ -9,7 +9,7 @@ enum {
 };
 
 /* The keys of one reply to SCAN. */
-struct page {
+struct key_page {
 	struct scratch reply;
 	struct arena keys;
 	size_t open_keys;
@@ -24,13 +24,13 @@ struct database_copy {
 	uint64_t found_keys, unconfirmed_bytes;
 	struct scratch next_page; /* the reply to SCAN */
 	bool is_scanning;
-	struct page pages[PAGES];
+	struct key_page pages[PAGES];
 	struct scratch request;
 };
 
 struct copied_key {
 	struct database_copy *copy;
-	struct page *page;
+	struct key_page *page;
 	struct slice name;
 	int64_t deadline_ms; /* Unix time; 0 or less: none */
 	struct store_link *owner;
@@ -114,18 +114,18 @@ static void pace_reader(void *ctx)
 	server_conn_hold(k->reader->conn, unsent > UNSENT_MAX);
 }
 
-static void page_fini(struct page *p)
+static void page_fini(struct key_page *p)
 {
 	scratch_fini(&p->reply);
 	arena_fini(&p->keys);
 }
 
 /* Begins to copy the keys of k->next_page, and asks for the page after it, if there is one. */
-static void copy_page(struct database_copy *k, struct page *p)
+static void copy_page(struct database_copy *k, struct key_page *p)
 {
 	struct scan_page page = { 0 };
 	page_fini(p);
-	*p = (struct page){ .reply = k->next_page };
+	*p = (struct key_page){ .reply = k->next_page };
 	k->next_page = (struct scratch){ 0 };
 	if (!redis_scan_read(scratch_slice(&p->reply), &page))
 		link_refused(k->reader, "SCAN", scratch_slice(&p->reply));
@@ -148,7 +148,7 @@ static void copy_page(struct database_copy *k, struct page *p)
 }
 
 /* Waits for the next reply to SCAN, and until `room` is free for it. False: there is none. */
-static bool await_page(struct database_copy *k, const struct page *room)
+static bool await_page(struct database_copy *k, const struct key_page *room)
 {
 	while (!calls_failed(k->calls) && (k->is_scanning || room->open_keys > 0)) {
 		io_loop_turn(&k->calls->links.loop);
