@@ -655,7 +655,9 @@ static void waiter_on_newest(struct frame *f, struct request *req, const struct 
 {
 	struct waiter_request *r = f->owner;
 	struct waiter *x = r->waiter;
-	const bool has_failed = a->err || a->kind == REPLY_ERROR;
+	/* The XREAD itself reports a key of another type, unless it has an earlier mistake. */
+	const bool has_failed =
+	    a->err || (a->kind == REPLY_ERROR && !slice_begins(a->bytes, SLICE("-WRONGTYPE")));
 	x->under_way--;
 	if (answer_says_try_again(a->err, a->bytes))
 		x->id_delay = err_is_not_run(a->err) ? a->err : ERR_MOVING;

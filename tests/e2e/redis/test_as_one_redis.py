@@ -266,3 +266,12 @@ def test_a_monitor_that_does_not_read_is_closed(world):
             60,
             "the monitor to be closed",
         )
+
+
+@pytest.mark.parametrize("ids", [["$"], ["$", "$"], ["$", ">"], [">", "$"], ["x", "$"]])
+def test_xread_names_its_first_mistake(world, ids):
+    [server] = world.redis(1)
+    server.call("SET", "text", 1)
+    words = ("XREAD", "BLOCK", 0, "STREAMS", *["stream", "text"][-len(ids):], *ids)
+    with world.proxy({"p": pool("redis", [server], **PATIENT)}).raw() as c:
+        assert c.resp(*words) == server.call(*words)
