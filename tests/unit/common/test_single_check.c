@@ -50,7 +50,7 @@ static const struct {
 	{ "auto_eject_hosts: true\n" SINGLE SERVER, "remove 'auto_eject_hosts'" },
 	{ "failover: 'pool:q'\n" SINGLE SERVER, "remove 'failover'" },
 	{ "local_cache: {}\n" SINGLE SERVER, "remove 'local_cache'" },
-	{ "databases: {1: q}\n" SINGLE SERVER, "remove 'databases'" },
+	{ "databases: {1: {prefix: q}}\n" SINGLE SERVER, "'databases' can only name pools" },
 	{ "redis_db: 1\n" SINGLE SERVER, "remove 'redis_db'" },
 	{ "rack: a\n" SINGLE SERVER, "cannot be a rack" },
 	/* Another pool without a mode would become a cache by these. */
