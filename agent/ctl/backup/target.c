@@ -230,13 +230,14 @@ static struct slice await_snapshot(struct store_link *l)
 	return info;
 }
 
-/* A server that only writes snapshots may take an hour until its next one. */
+/* A server that only writes snapshots may take an hour until its next one. A server that hides its
+ * settings may be such a server. */
 static void save_snapshot(struct store_link *l)
 {
 	const struct slice points = try_command(l, SLICE("CONFIG"), SLICE("GET"), SLICE("save"));
-	if (resp_text(resp_element(points, 1)).n == 0 ||
-	    info_number(await_snapshot(l), "aof_enabled") != 0)
-		return;
+	const bool never_saves =
+	    !resp_is_error(points) && resp_text(resp_element(points, 1)).n == 0;
+	if (never_saves || info_number(await_snapshot(l), "aof_enabled") != 0) return;
 	const struct slice reply = try_command(l, SLICE("BGSAVE"));
 	if (redis_refuses_command(reply))
 		out_note(

@@ -147,13 +147,16 @@ def test_a_silent_host_is_named(world, saved):
     assert target.contents() == {}
 
 
-def test_a_server_without_replicas_has_the_keys_in_its_snapshot(world, saved):
+@pytest.mark.parametrize("rule", ["+config", "-config"])
+def test_a_server_without_replicas_has_the_keys_in_its_snapshot(world, saved, rule):
     folder, wanted = saved
     data = world.dir / "data"
     data.mkdir()
-    Store(world, 1, server_options=["--dir", data, "--dbfilename", "d.rdb", "--save", "3600 1"]
-          ).ctl("restore", folder, "p")
-    reader = programs.start(world, REDIS, 1, ["--dir", data, "--dbfilename", "d.rdb"])
+    files = ["--dir", data, "--dbfilename", "d.rdb"]
+    target = Store(world, 1, server_options=[*files, "--save", "3600 1"])
+    assert target.shards[0][0].call("ACL", "SETUSER", "default", rule) == b"+OK\r\n"
+    target.ctl("restore", folder, "p")
+    reader = programs.start(world, REDIS, 1, files)
     assert contents_of(reader) == wanted
 
 
