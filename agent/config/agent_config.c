@@ -299,9 +299,8 @@ static const struct setting agent_items[] = {
 	  .help = "where the tree is stored: in ZooKeeper, or in a directory" },
 	{ .key = "digest_file", .type = SETTING_CUSTOM, FIELD(digest), .ops = &agent_digest_ops,
 	  .unit = "path",
-	  .help = "a file with `user:password` for ZooKeeper. Give it mode 0400 or 0600. The agent "
-		"then creates znodes that only this user can access. A tree created without this "
-		"option stays open to anyone until you run `twinringctl secure`" },
+	  .help = "a file with `user:password` for ZooKeeper. Give it mode 0400 or 0600. "
+		"Without it, [the tree is open to anyone](users.md#secure-the-tree)" },
 	{ .key = "session_timeout_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(session_timeout_ms),
 	  .min = 1000, .max = 600000, .def = "10000", .unit = "ms",
 	  .help = "the ZooKeeper session timeout. Unless you set this option, the coordinator "
@@ -354,9 +353,9 @@ static const struct setting agent_items[] = {
 	{ .key = "deregister_after_ms", .type = SETTING_U32, FIELD(deregister_after_ms),
 	  .max = UINT32_MAX, .def = "0", .unit = "ms",
 	  .help = "the coordinator deregisters a host whose agent has been silent this long, so "
-		"that ring changes stop waiting for it. The actual delay always exceeds the pools' "
-		"`lease_ms`. 0 means never. Use the same value on all agents. The option is "
-		"[unsafe if proxies can outlive their agent](hosts.md#a-host-that-is-gone)" },
+		"that ring changes stop waiting for it. The delay is at least the pools' "
+		"`lease_ms`. 0 means never. Give all agents one value. It is [unsafe if proxies "
+		"can outlive their agent](hosts.md#a-host-that-is-gone)" },
 	{ .key = "leave_at_stop_ms", .type = SETTING_U32, FIELD(leave_at_stop_ms), .max = 86400000,
 	  .def = "0", .unit = "ms",
 	  .help = "meant for pods. After SIGTERM, the agent waits up to this long for its proxies "

@@ -18,7 +18,8 @@ HEAD = """# What Twinring writes to servers
 **Keys that begin with `twinring:` are reserved.** The proxy refuses Redis commands on these keys, \
 and hides them from `KEYS`, `SCAN` and `DBSIZE`. The [glossary](glossary.md) explains terms such \
 as mover. In the names below, EPOCH is a ring change's number, such as `7`. It is `7-r` while an \
-aborted change moves keys back. MARK identifies one step of the change.
+aborted change moves keys back. MARK identifies one step of the change. \
+[The source](../../../common/model/pool/own_names.h) has each key's size and writer.
 
 The coordinator also [changes settings](servers.md#replicas) of servers with replicas, and keeps \
 [markers in the script cache](transitions.md#what-a-new-server-gets-besides-keys) of new servers."""
@@ -28,6 +29,7 @@ INTROS = {
 }
 COLUMNS = {"Channels": ["Content", "Writer"], "Users": ["Content", "Lifetime"]}
 KEY_COLUMNS = ["Content", "Writer", "Size", "Lifetime"]
+ONLY_IN_SOURCE = ("Writer", "Size")
 SECTION = re.compile(r"^/\* --- (.*?) -+ \*/$", re.M)
 ROW = re.compile(r"^/\* ((?:Name|Content): .*?) \*/\n#define (\w+)\s+(.*?)$", re.M | re.S)
 MADE_UP = re.compile(r"""RESP_OWN_PREFIX\s+"[a-z]|["']twinring:[a-z]""")
@@ -53,12 +55,13 @@ def page() -> Iterator[str]:
         yield f"\n## {title}\n"
         if title in INTROS:
             yield INTROS[title] + "\n"
-        yield f"| name | {' | '.join(columns).lower()} |"
-        yield "|---" * (len(columns) + 1) + "|"
+        shown = [column for column in columns if column not in ONLY_IN_SOURCE]
+        yield f"| name | {' | '.join(shown).lower()} |"
+        yield "|---" * (len(shown) + 1) + "|"
         for name, cells in rows_of(section, macros):
             if missing := set(columns) - set(cells):
                 sys.exit(f"{name} lacks {', '.join(sorted(missing))}")
-            yield f"| `{name}` | {' | '.join(cells[column] for column in columns)} |"
+            yield f"| `{name}` | {' | '.join(cells[column] for column in shown)} |"
 
 
 def check_sources() -> None:

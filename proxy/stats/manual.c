@@ -8,13 +8,9 @@
 static void doc_rows(struct scratch *out, const char *title, const char *scope,
 		     const struct metric_info *rows, uint32_t count)
 {
-	scratch_printf(out,
-		       "\n## %s\n\n"
-		       "| JSON | Prometheus | meaning |\n|---|---|---|\n",
-		       title);
+	scratch_printf(out, "\n## %s\n\n| name | meaning |\n|---|---|\n", title);
 	for (uint32_t i = 0; i < count; i++) {
-		const char *prefix = strcmp(scope, "worker") == 0 ? "worker_" : "";
-		scratch_printf(out, "| `%s%s` | `", prefix, rows[i].name);
+		scratch_puts(out, SLICE("| `"));
 		prom_row_name(out, scope, &rows[i]);
 		scratch_printf(out, "` | %s |\n", rows[i].help);
 	}
@@ -30,6 +26,11 @@ void stats_render_doc(struct scratch *out)
 		  "twemproxy, the JSON has an object for each pool, which contains an object "
 		  "for each server. Names that end in `_total` are counters, and the others are "
 		  "gauges, unless they are called histograms.\n\n"
+		  "The JSON, and the rest of this manual, omit `_total` and the prefix "
+		  "`twinring_pool_` or `twinring_server_`, as in `pops_lost`. Names for workers "
+		  "begin with `worker_`. A server's `server_eof`, `server_err`, "
+		  "`server_timedout`, `server_connections` and `server_ejected_at` are spelled as "
+		  "in twemproxy.\n\n"
 		  "A *worker* is a thread of the proxy. The *topology* is the proxy's set of "
 		  "pools and routes. With [racks](racks.md), each pool is one rack. "
 		  "The [glossary](glossary.md) explains the other terms.\n"));

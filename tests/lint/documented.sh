@@ -66,7 +66,8 @@ version=$("$BUILD/twinring-proxy" --version | grep -oE '[0-9][0-9.]*[0-9]' | hea
 
 # Metrics.
 missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/stats/metrics.def | while read -r name; do
-	grep -q "^| .\(worker_\)\?$name. |" deploy/doc/reference/metrics.md || echo "deploy/doc/reference/metrics.md: no $name"
+	grep -qE "^\| .twinring_(pool_|server_|worker_)?$name(_total)?. \|" deploy/doc/reference/metrics.md ||
+		echo "deploy/doc/reference/metrics.md: no $name"
 done)
 [ -z "$missing" ] || complain "$missing"
 

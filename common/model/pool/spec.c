@@ -877,12 +877,9 @@ static const struct setting health_items[] = {
 	  .help = "the timeout of a probe. It must not exceed `interval_ms`" },
 	{ .key = "fall", .type = SETTING_U32, FIELD(health.fall), .min = 1, .max = 1000,
 	  .def = "(3; 11 in a cache without replicas, unless the probe is http or script)",
-	  .help = "a nanny votes against a server after this many consecutive failed probes. Where "
-		"the default of 11 applies, a success cancels only one failure, and three refused "
-		"connections within 0.3 s also trigger the vote. With replicas, setting `fall` "
-		"replaces the [wait for a busy primary](replicas.md#a-busy-primary). "
-		"Unless you set `fall`, a storage pool's silent server is not ejected before the "
-		"pool's `timeout_ms`" },
+	  .help = "a nanny votes against a server after this many consecutive failed probes. "
+		"Setting it replaces [the default rules](failures.md#nannies-eject-a-server), "
+		"and the [wait for a busy primary](replicas.md#a-busy-primary)" },
 	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
 	  .def = "(5; 1 in a storage pool without replicas)",
 	  .help = "a nanny withdraws its vote after this many consecutive successful probes" },
@@ -929,10 +926,9 @@ const struct settings spec_ejection_settings = {
 	.title = "pool spec ejection",
 	.intro = "`ejection` of a pool spec limits the ejections that [nannies vote "
 		"for](failures.md#nannies-eject-a-server).\n\n"
-		"In a cache without replicas, the limits that you leave unset are looser. Those "
-		"limits do not count a server that refuses connections. `cap_percent` also ignores "
-		"servers that still fail a minute after their ejection. If `cap_percent` blocks an "
-		"ejection, ejected servers that have recovered return immediately to make room.",
+		"In a cache without replicas, unset limits are looser, and ignore servers that "
+		"refuse connections. If `cap_percent` blocks an ejection there, recovered servers "
+		"return at once to make room.",
 	.items = ejection_items, .count = COUNT(ejection_items),
 };
 
@@ -997,12 +993,10 @@ static const struct setting spec_items[] = {
 	  .help = "look up a cache's servers in DNS. See [pool dns](#pool-dns)" },
 	{ .key = "transition", .type = SETTING_ENUM, FIELD(transition), .words = transition_name,
 	  .def = "two_ring",
-	  .help = "how the ring changes. `two_ring` moves keys [in phases](transitions.md#phases), "
-		"without losses or stale reads. `instant` switches immediately, and loses the keys "
-		"that map to another server. A pool with `auto_eject_hosts`, `distribution: "
-		"random` or `distribution: redis_cluster` always changes instantly. A change of "
-		"`protocol` or `redis_db` is instant too. In a storage pool, an instant change "
-		"needs `confirm_loss`" },
+	  .help = "`two_ring` moves keys [in phases](transitions.md#phases). `instant` loses "
+		"the keys that map to another server, so a storage pool needs `confirm_loss`. "
+		"Changes of `protocol` or `redis_db` are always instant, as are all with "
+		"`auto_eject_hosts`, `random` or `redis_cluster`" },
 	{ .key = "moving", .type = SETTING_GROUP, .group = &spec_moving_settings,
 	  .help = "limits for moving keys" },
 	{ .key = "max_shrink_percent", .type = SETTING_U32, FIELD(max_shrink_percent), .max = 100,
@@ -1025,9 +1019,8 @@ static const struct setting spec_items[] = {
 	  .help = "`out` ejects a server manually. `in` prevents its ejection" },
 	{ .key = "has_data", .type = SETTING_READER,
 	  .unit = "mapping of server names to their addresses",
-	  .help = "declares that a server's keys are already at its new address, such as a "
-		  "promoted replica. The address change then neither moves nor deletes keys there. "
-		  "This applies to one change only" },
+	  .help = "for one change, declares that a server's keys are already at its new "
+		"address, so none is moved or deleted" },
 	{ .key = "lease_ms", .type = SETTING_U32, FIELD(lease_ms), .max = NUMBER_MAX,
 	  .def = "60000", .unit = "ms",
 	  .help = "during a transition, how long a proxy may serve the pool without hearing from "

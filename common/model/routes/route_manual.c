@@ -1,6 +1,7 @@
 #include "common/model/routes/route_manual.h"
 
 #include <ctype.h>
+#include <string.h>
 
 #include "common/model/routes/route_types.h"
 
@@ -17,11 +18,24 @@ static const char introduction[] =
     "The examples belong under `routes:`, and use the pools `main` and `spare`. Booleans are false "
     "by default.\n\n";
 
-static const char failover_options[] =
-    "## Failover options\n\n"
-    "`failover_errors` lists the errors that cause a failover: `tko` (the server is marked down), "
-    "`timeout`, `connect_error`, `busy` and `remote_error`. The default is all of them. The option "
-    "can also be a mapping with separate lists for `gets`, `updates` and `deletes`.\n\n"
+static const char shared_options[] =
+    "## Shared options\n\n"
+    "| option | value | meaning |\n|---|---|---|\n"
+    "| `children` | routes; required | The child routes. |\n"
+    "| `target` | route; required | Gets the requests. |\n"
+    "| `copies` | boolean | Treat the children as [replicas](#children-as-replicas). |\n"
+    "| `failover_errors` | list or mapping | The errors that cause a failover: `tko` (the server "
+    "is marked down), `timeout`, `connect_error`, `busy` and `remote_error`. Default: all. A "
+    "mapping has separate lists for `gets`, `updates` and `deletes`. |\n"
+    "| `failover_policy` | mapping | [The order of the children](#failover-policies). |\n"
+    "| `failover_limit` | mapping | `{rate: 0.2, burst: 1000}` lets each thread fail over a burst "
+    "of 1,000 requests, and then a fifth of them. Failovers after `tko` are never limited. "
+    "Default: no limit. |\n"
+    "| `failover_tag` | boolean | Append `:failover=1` to a key that fails over, if it contains "
+    "mcrouter's separator `\\|#\\|`. For memcached only. |\n\n";
+
+static const char failover_policies[] =
+    "## Failover policies\n\n"
     "The first child is always tried first. `failover_policy` is a mapping whose `type` sets the "
     "order of the other children:\n\n"
     "- `InOrderPolicy`, the default, tries them as listed. It gives up after `max_tries` errors. "
@@ -34,15 +48,9 @@ static const char failover_options[] =
     "`InOrderPolicy`.\n"
     "- `RendezvousPolicy` orders them by rendezvous hashing of the key. Its option `tags` must "
     "name every child except the first.\n\n"
-    "The last two policies are meant for failover within one pool. Make the whole pool the first "
-    "child. Then add one child for each server of that pool, in the pool's order. If a request to "
-    "the pool fails, the policy skips the failed server's child. In `DeterministicOrderPolicy`, "
-    "`ignore_normal_reply_index: true` disables this skipping.\n\n"
-    "`failover_limit: {rate: 0.2, burst: 1000}` limits failovers per thread: after a burst of "
-    "1,000, only a fifth of the requests may fail over. Failovers after `tko` are never limited. "
-    "By default there is no limit.\n\n"
-    "`failover_tag: true` appends `:failover=1` to a key that fails over, if the key contains "
-    "mcrouter's separator `|#|`.\n\n"
+    "The last two policies fail over within one pool. Make the whole pool the first child, and "
+    "add a child for each of its servers, in the pool's order. The failed server's child is "
+    "skipped, unless `DeterministicOrderPolicy` has `ignore_normal_reply_index: true`.\n\n"
     "## Children as replicas\n\n"
     "With `copies: true` or `compare: bytes`, a route treats its children as [replicas](racks.md) "
     "of the same keys, as RacksRoute does:\n\n"
@@ -52,16 +60,13 @@ static const char failover_options[] =
 
 static const char above_redis[] =
     "## Routes above Redis\n\n"
-    "These rules apply to routes that lead to Redis pools:\n\n"
-    "- The proxy refuses SCAN, KEYS, RANDOMKEY, DBSIZE, WATCH, WAIT, and blocking commands such as "
-    "BLPOP.\n"
-    "- As an exception, a top-level OperationSelectorRoute can send `keys`, `scan`, `randomkey`, "
-    "`dbsize`, `info` and `config|get` to a PoolRoute.\n"
+    "- The proxy refuses SCAN, KEYS, RANDOMKEY, DBSIZE, WATCH, WAIT and blocking commands. But a "
+    "top-level OperationSelectorRoute can send `keys`, `scan`, `randomkey`, `dbsize`, `info` and "
+    "`config|get` to a PoolRoute.\n"
     "- Of the routes with children, only PrefixSelectorRoute and HashRoute allow CLIENT TRACKING.\n"
     "- A route cannot treat a Redis Cluster as a [replica](#children-as-replicas).\n"
     "- A transaction is routed by its keys, and counts as one write (`update_like`).\n"
-    "- For [storage pools](pools.md#modes), use only routes that choose a child by key. Failover "
-    "routes and RacksRoute [can lose writes](routes.md#which-type).\n"
+    "- Storage pools have [more rules](routes.md#storage-pools).\n"
     "- WarmUpRoute and L1L2CacheRoute copy only the strings that GET and MGET read.\n"
     "- Behind a ModifyKeyRoute, scripts see the changed key names. LMPOP, ZMPOP, XREAD and "
     "XREADGROUP are refused there.\n\n"
@@ -69,10 +74,9 @@ static const char above_redis[] =
     "the TTL with a second command. Their `target` or `failover` routes must be PoolRoutes. To "
     "shorten a TTL, the proxy needs EVAL on the server. The metric `lifetimes_failed` counts "
     "failures to set a TTL.\n\n"
-    "After a conditional write, ModifyExptimeRoute and FailoverWithExptimeRoute never extend the "
-    "TTL. Otherwise a failed attempt to take a lock would renew the lock. The conditional writes "
-    "are SETNX, MSETNX, HSETNX, DELEX and DELIFEQ, and also SET and MSETEX with NX or a "
-    "comparison.\n";
+    "After a conditional write they never extend the TTL, so a failed attempt to take a lock does "
+    "not renew it. Conditional writes are SETNX, MSETNX, HSETNX, DELEX, DELIFEQ, and SET or MSETEX "
+    "with NX or a comparison.\n";
 
 /* Print a list item with links to route types: the memcached-only types, or all the others. */
 static void put_index(const char *title, bool memcached_only, FILE *out)
@@ -139,26 +143,55 @@ static void put_value(const struct route_rule *rule, const struct route_param *p
 	else if (p->type == PARAM_WORD) fprintf(out, "; default `%s`", p->words[0]);
 }
 
-static void put_type(const struct route_rule *rule, FILE *out)
+static bool is_shared(const struct route_param *p)
 {
-	fprintf(out, "## %s\n\n%s%s\n\n", rule->name, rule->summary,
-		rule->memcached_only ? " For memcached only." : "");
-	if (rule->details) fprintf(out, "%s\n\n", rule->details);
-	if (rule->params[0].key) fputs("| option | value | meaning |\n|---|---|---|\n", out);
+	return p->help[0] == '\0';
+}
+
+static void put_shared_options(const struct route_rule *rule, FILE *out)
+{
+	size_t count = 0;
+	ROUTE_PARAM_FOREACH (p, rule)
+		if (is_shared(p))
+			fprintf(out, "%s`%s`", count++ ? ", " : "[Takes](#shared-options) ",
+				p->key);
+	if (count > 0) fputs(".\n\n", out);
+}
+
+static void put_own_options(const struct route_rule *rule, FILE *out)
+{
+	size_t count = 0;
 	ROUTE_PARAM_FOREACH (p, rule) {
+		if (is_shared(p)) continue;
+		if (count++ == 0) fputs("| option | value | meaning |\n|---|---|---|\n", out);
 		fprintf(out, "| `%s` | ", p->key);
 		put_value(rule, p, out);
 		fprintf(out, " | %s%s |\n", p->help,
 			p->memcached_only ? " For memcached only." : "");
 	}
-	if (rule->params[0].key) fputc('\n', out);
-	if (!rule->params[0].key || !rule->params[1].key) return; /* too simple for an example */
+	if (count > 0) fputc('\n', out);
+}
+
+/* The table of options says enough, unless the example has a mapping inside. */
+static void put_example(const char *example, FILE *out)
+{
+	if (strchr(example, '{') == NULL) return;
 	fputs("```yaml\nexample:\n  ", out);
-	for (const char *c = rule->example; *c; c++) {
+	for (const char *c = example; *c; c++) {
 		fputc(*c, out);
 		if (*c == '\n') fputs("  ", out);
 	}
 	fputs("\n```\n\n", out);
+}
+
+static void put_type(const struct route_rule *rule, FILE *out)
+{
+	fprintf(out, "## %s\n\n%s%s\n\n", rule->name, rule->summary,
+		rule->memcached_only ? " For memcached only." : "");
+	if (rule->details) fprintf(out, "%s\n\n", rule->details);
+	put_shared_options(rule, out);
+	put_own_options(rule, out);
+	put_example(rule->example, out);
 }
 
 void route_types_document(FILE *out)
@@ -166,6 +199,7 @@ void route_types_document(FILE *out)
 	fputs(introduction, out);
 	put_overview(out);
 	for (unsigned i = 0; i < ROUTE_TYPE_MAX; i++) put_type(&route_rules[i], out);
-	fputs(failover_options, out);
+	fputs(shared_options, out);
+	fputs(failover_policies, out);
 	fputs(above_redis, out);
 }

@@ -194,25 +194,23 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 #define LATE(key, kind, text) \
 	{ key, PARAM_LATE, .help = text, .unit = kind }
 
+/* The help of an option that route_manual.c explains once, for all types. */
+#define SHARED ""
 #define CHILDREN \
-	{ "children", PARAM_ROUTES, .help = "The child routes.", .required = true }
-#define COPIES(field) \
-	FLAG("copies", field, "Treat the children as [replicas](#children-as-replicas).")
+	{ "children", PARAM_ROUTES, .help = SHARED, .required = true }
+#define COPIES(field) FLAG("copies", field, SHARED)
 /* In the order of enum consistency: rack_route.h. */
 #define CONSISTENCY_WORDS "DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"
-#define TARGET       CHILD("target", "Gets the requests.")
+#define TARGET       CHILD("target", SHARED)
 #define POOL_TARGET  CHILD("target", "A PoolRoute.")
 #define TWO_CHILDREN "children: [PoolRoute|main, PoolRoute|spare]"
 
 #define FAILOVER_DEFAULTS { .errors = { ALL_ERRORS, ALL_ERRORS, ALL_ERRORS, ALL_ERRORS } }
-#define FAILOVER_HELP "See [failover options](#failover-options)."
 #define FAILOVER_PARAMS \
-	{ "failover_errors", PARAM_ERRORS, AT(uint32_t, failover.base.errors[0]), \
-	  .help = FAILOVER_HELP }, \
-	LATE("failover_policy", "mapping", FAILOVER_HELP), \
-	LATE("failover_limit", "mapping", FAILOVER_HELP), \
-	FLAG("failover_tag", failover.base.tags_keys, FAILOVER_HELP, \
-	     .memcached_only = true)
+	{ "failover_errors", PARAM_ERRORS, AT(uint32_t, failover.base.errors[0]), .help = SHARED }, \
+	LATE("failover_policy", "mapping", SHARED), \
+	LATE("failover_limit", "mapping", SHARED), \
+	FLAG("failover_tag", failover.base.tags_keys, SHARED, .memcached_only = true)
 /* clang-format on */
 
 const struct route_rule route_rules[ROUTE_TYPE_MAX] = {

@@ -626,7 +626,7 @@ START_TEST(native_routes_are_checked)
 }
 END_TEST
 
-/* The example is printed in the manual, so it must be a valid route of its type. */
+/* The manual may print the example, so it must be a valid route of its type. */
 START_TEST(example_of_each_route_type)
 {
 	const struct route_rule *rule = &route_rules[_i];

@@ -1,4 +1,4 @@
-/* The policy of each combination of options, and the manual's table of the rows. */
+/* The policy of each combination of options, and the README's table of the rows. */
 #include "proxy/core/failure_policy.h"
 
 #include <check.h>
@@ -9,7 +9,7 @@
 #include "common/base/disk.h"
 #include "common/model/pool/gutter_check.h"
 
-#define PAGE  "deploy/doc/reference/failures.md"
+#define PAGE  "proxy/server/README.md"
 #define TITLE "| policy | for pools with |"
 
 static const uint32_t timeouts_ms[] = { 0, 100, 1000, 5000 };
@@ -97,7 +97,7 @@ START_TEST(every_combination_of_options_has_its_rules)
 }
 END_TEST
 
-/* --- the manual ------------------------------------------------------------------------------ */
+/* --- the README ------------------------------------------------------------------------------ */
 
 static const char *const labels[POLICY_COUNT] = {
 	[POLICY_CLUSTER] = "Cluster | `distribution: redis_cluster`",
@@ -119,7 +119,7 @@ static void put_marking(struct scratch *out, const struct failure_policy *p)
 	if (p->has_gutter)
 		scratch_printf(
 		    out,
-		    ", [silence](#sessions-and-locks) for `timeout_ms` (%d %% of it for "
+		    ", silence for `timeout_ms` (%d %% of it for "
 		    "memcached; at least %d ms), or a connection that fails before its first reply",
 		    GUTTER_MEMCACHED_PERCENT, GUTTER_SILENCE_MIN_US / 1000);
 	scratch_printf(out, "%s | ", p->ejects ? ". `-LOADING` counts as a failure" : "");
@@ -145,7 +145,7 @@ static void put_row(struct scratch *out, const struct failure_policy *p)
 }
 
 /* To regenerate it: make docs */
-START_TEST(the_manual_has_the_table)
+START_TEST(the_readme_has_the_table)
 {
 	struct scratch page = { 0 }, want = { 0 };
 	ck_assert(disk_read(PAGE, 1 << 20, &page, NULL));
@@ -175,7 +175,7 @@ int main(void)
 	Suite *s = suite_create("failure policy");
 	TCase *t = tcase_create("failure policy");
 	tcase_add_test(t, every_combination_of_options_has_its_rules);
-	tcase_add_test(t, the_manual_has_the_table);
+	tcase_add_test(t, the_readme_has_the_table);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_ENV);
