@@ -1,5 +1,8 @@
 #include <check.h>
+#include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/net/ctlmsg.h"
 
@@ -117,6 +120,39 @@ START_TEST(versions)
 }
 END_TEST
 
+static int end_reason;
+
+static void keep_lines(void *ctx)
+{
+	for (struct slice line; ctlconn_take_line(ctx, &line);) scratch_puts(&out, line);
+}
+
+static void close_at_end(void *ctx, int why)
+{
+	end_reason = why;
+	ctlconn_close(ctx);
+}
+
+START_TEST(last_lines_arrive_although_a_write_fails)
+{
+	static const struct ctlconn_events events = { keep_lines, NULL, close_at_end };
+	struct io_loop loop;
+	struct ctlconn conn;
+	int fds[2];
+	signal(SIGPIPE, SIG_IGN);
+	ck_assert(io_loop_init(&loop));
+	ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+	ck_assert_int_eq(write(fds[1], "one\ntwo\n", 8), 8);
+	close(fds[1]);
+	ctlconn_open(&conn, &loop, fds[0], &events, &conn);
+	ctlconn_send(&conn, SLICE("hello\n"));
+	io_loop_turn(&loop);
+	ck_assert(slice_eq(scratch_slice(&out), SLICE("one\ntwo\n")));
+	ck_assert_int_eq(end_reason, EPIPE);
+	io_loop_fini(&loop);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *s = suite_create("ctlmsg");
@@ -126,6 +162,7 @@ int main(void)
 	tcase_add_test(t, bad_requests);
 	tcase_add_test(t, answers);
 	tcase_add_test(t, versions);
+	tcase_add_test(t, last_lines_arrive_although_a_write_fails);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_ENV);
