@@ -174,7 +174,7 @@ def both_deaths(name: str, act: Callable[[Story], None], seconds: int = 150,
 
 
 STORIES: dict[str, Plot] = {
-    "healthy": Plot(lambda story: None, 30, is_short=True),
+    "healthy": Plot(lambda story: None, 150, is_short=True),
     "expand": Plot(Story.expand, 150, has_margin=True),
     **both_deaths("dies", lambda story: story.kill(0, "s1"), 100),
     **both_deaths("pause", Story.pause, is_short=True),
