@@ -61,7 +61,7 @@ def expected_row(performance, header, name):
         ours, wait = measured(writes, ["`SET`"], column).split(" / ")
         haproxy = measured(writes, ["`SET`, against HAProxy"], column).split(" / ")[1]
         return [ours, haproxy, wait]
-    fault = [FAULTS.get(name, name), "2"]  # with two replicas
+    fault = [FAULTS.get(name, name)]
     table, row, column = {
         "failed requests, %": (cache, [name], "failed, %"),
         "cache misses, % of requests": (cache, [name], "misses, %"),
