@@ -22,7 +22,7 @@ if [ "${1:-}" = long ]; then exec make --no-print-directory check-long; fi
 mode=${MODE:-release}
 jobs=$(nproc)
 # Most tests wait most of the time. The gate takes few workers all the same, so that none starves.
-gate_workers=${E2E_JOBS:-$((jobs < 8 ? 2 * jobs : 16))}
+gate_workers=${E2E_JOBS:-$((jobs < 6 ? 3 * jobs : 16))}
 workers=${E2E_JOBS:-$((jobs < 4 ? 4 * jobs : 16))}
 # The folders and files of tests/e2e whose tests guard data. CI runs them under the sanitizers.
 data_tests='transition replicas backup split dynomite caching faults/test_life.py faults/test_put_off.py
@@ -251,7 +251,7 @@ run_parts() { # PART...
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
 		gate) timed "the gate's end-to-end tests" run_e2e gate "$gate_workers" ;;
-		data-gate) E2E_FOLDERS=$data_tests timed "the gate's tests of data" run_e2e gate "$gate_workers" ;;
+		data-gate) E2E_FOLDERS=$data_tests timed "the gate's tests of data" run_e2e gate $(((gate_workers * 2 + 2) / 3)) ;;
 		data-more)
 			E2E_FOLDERS=$data_tests timed "the other tests of data" run_e2e "not gate and not slow" $((workers * 3 / 4))
 			;;
