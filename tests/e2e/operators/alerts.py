@@ -1,6 +1,7 @@
 """Metrics, alerts and dashboards with a real Prometheus. `make check-alerts` runs this file; its name keeps
 it out of `make check`, as it needs the package prometheus."""
 
+import hashlib
 import json
 import re
 import subprocess
@@ -83,7 +84,8 @@ def test_rules():
 def system(world, plane):
     """Three servers, an agent, a proxy with a client, and Prometheus, which sees both."""
     servers = world.memcached(3)
-    plane.set_spec(spec("memcached", servers))
+    users = {"shop": "#" + hashlib.sha256(b"secret").hexdigest()}
+    plane.set_spec(spec("memcached", servers, sasl_users=users))
     agent = plane.agent(nanny=True)
     proxy = plane.proxy(agent)
     plane.wait_status("ok")
@@ -103,6 +105,7 @@ def test_a_dead_server_raises_an_alert(world, system):
         lines = [line for line in page.splitlines(True) if "_proxies_lag_ms" not in line]
         assert promtool("check", "metrics", text="".join(lines)) == ""
     client = world.add(proxy.raw())
+    assert client.mc(b"set x 0 0 11\r\nshop secret\r\n") == b"STORED\r\n"
 
     def has_data(panel, expr):
         client.mc_get(b"k")
