@@ -300,7 +300,8 @@ static const struct setting agent_items[] = {
 	{ .key = "digest_file", .type = SETTING_CUSTOM, FIELD(digest), .ops = &agent_digest_ops,
 	  .unit = "path",
 	  .help = "a file with `user:password` for ZooKeeper. Give it mode 0400 or 0600. "
-		"Without it, [the tree is open to anyone](users.md#secure-the-tree)" },
+		"A tree created without it [stays open to anyone](users.md#secure-the-tree) until "
+		"`twinringctl secure`" },
 	{ .key = "session_timeout_ms", .use = SETTING_RARE, .type = SETTING_U32, FIELD(session_timeout_ms),
 	  .min = 1000, .max = 600000, .def = "10000", .unit = "ms",
 	  .help = "the ZooKeeper session timeout. Unless you set this option, the coordinator "
