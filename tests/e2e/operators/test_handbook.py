@@ -12,6 +12,7 @@ import pytest
 from harness import env
 from harness.checkers import handbook, page
 from harness.faults import netns
+from harness.processes import last_release
 
 needs_hosts = pytest.mark.skipif(not netns.available() or not shutil.which("systemd-sysusers"),
                                  reason="needs root and systemd-sysusers")
@@ -22,6 +23,24 @@ def test_the_whole_handbook_on_its_hosts(world):
     handbook.follow(handbook.quick_hosts(world), env.patience(120))
 
 
+# What the last release printed, and the changelog says that pool add no longer writes or notes.
+NO_LONGER_PRINTED = [r"note: if a server stalls for 0\.7 s.*\n",
+                     r"(?<=cache2\n)on_error: miss\ngutter_ms: 60000\n",
+                     r"gutter_ms: 60000\ngutter_on_hangup: true\ntimeout_ms: 5000\n"]
+
+
+@needs_hosts
+@pytest.mark.slow
+def test_the_handbook_of_the_last_release_with_these_programs(world):
+    source = world.dir / "last-release"
+    last_release.unpack(last_release.COMMITS[last_release.LAST_VERSION], source)
+    text = handbook.text_of(sorted(source.glob("deploy/doc/handbook/*.md")))
+    for lines in NO_LONGER_PRINTED:
+        text, found = re.subn(lines, "", text)
+        assert found == 1, lines
+    handbook.enter_all(handbook.quick_hosts(world), text, env.patience(120))
+
+
 @needs_hosts
 def test_the_chapters_up_to_one_proxy(world):
     shells = handbook.quick_hosts(world, ["web1", "web2", "web3"])
@@ -30,7 +49,7 @@ def test_the_chapters_up_to_one_proxy(world):
 
 
 def test_each_block_runs_on_a_host_or_says_where_else():
-    text = "".join(chapter.read_text(encoding="utf-8") for chapter in handbook.CHAPTERS)
+    text = handbook.text_of(handbook.CHAPTERS)
     prose = page.BLOCK.sub("", text)
     assert not re.search(r"```|~~~|^ {4}", prose, re.M), "a block that no test sees"
     for block in page.blocks_of(text):

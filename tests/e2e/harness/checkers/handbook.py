@@ -16,7 +16,6 @@ from . import page
 
 CHAPTERS = sorted((env.ROOT / "deploy/doc/handbook").glob("*.md"))
 INSTALL, ONE_PROXY, FLEET, KUBERNETES = CHAPTERS[1:5]
-FAILURES = CHAPTERS[7]
 FLEET_REFERENCE = env.ROOT / "deploy/doc/reference/fleet.md"
 HOSTS = {"web1": "10.0.0.1", "web2": "10.0.0.2", "web3": "10.0.0.3", "web4": "10.0.0.4",
          "single": "10.0.0.5"}
@@ -132,20 +131,26 @@ def enter(shells, blocks, seconds):
                     if shells.keys() >= set(names)}, blocks, NOT_RUN, seconds)
 
 
+def text_of(chapters):
+    return "".join(chapter.read_text(encoding="utf-8") for chapter in chapters)
+
+
+def enter_all(shells, text, seconds):
+    """Enter the text of all chapters. web3 dies where it says so, and no order may be lost."""
+    before, after = text.split("\n## A host dies\n")
+    enter(shells, page.blocks_of(before), seconds)
+    shells["web3"].paste("ip link set eth0 down")
+    enter(shells, page.blocks_of(after), seconds)
+    orders = shells["web1"].paste("seq -f 'GET order:%.0f' 1000 | redis-cli -p 22122")
+    assert orders == "paid\n" * 1000
+
+
 def follow(shells, seconds):
     """Enter all chapters and the reference on fleets, and see that their claims hold."""
-    for chapter in CHAPTERS:
-        before, _, after = chapter.read_text(encoding="utf-8").partition("\n## A host dies\n")
-        enter(shells, page.blocks_of(before), seconds)
-        if chapter == FAILURES:
-            assert after
-            shells["web3"].paste("ip link set eth0 down")
-            enter(shells, page.blocks_of(after), seconds)
+    enter_all(shells, text_of(CHAPTERS), seconds)
     check_web_pages(shells["single"], seconds)
 
     web1 = shells["web1"]
-    orders = web1.paste("seq -f 'GET order:%.0f' 1000 | redis-cli -p 22122")
-    assert orders == "paid\n" * 1000
     stranger = "twinringctl --agent-config '' --source zk:10.0.0.1:2181/twinring/main"
     assert "digest" in web1.paste(f"! {stranger} pool show cache")
     for name in ("web1", "web2", "web3", "web4"):

@@ -30,14 +30,18 @@ def programs_of(version: str) -> Path:
         signal.setitimer(signal.ITIMER_REAL, *time_left)
 
 
+def unpack(commit: str, folder: Path) -> None:
+    archive = subprocess.run(["git", "-C", env.ROOT, "archive", commit],
+                             capture_output=True, check=False)
+    if archive.returncode != 0:
+        pytest.skip(f"needs the commit {commit}")
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+
+
 def build_release(commit: str) -> Path:
     folder = env.ROOT / "build" / commit
     if not (folder / "Makefile").exists():
-        archive = subprocess.run(["git", "-C", env.ROOT, "archive", commit],
-                                 capture_output=True, check=False)
-        if archive.returncode != 0:
-            pytest.skip(f"needs the commit {commit}")
-        folder.mkdir(exist_ok=True)
-        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+        unpack(commit, folder)
     subprocess.run(["make", "-s", "-j2", "-C", folder, "MODE=release"], check=True, timeout=1800)
     return folder / "build/release"
