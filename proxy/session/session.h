@@ -42,7 +42,9 @@ struct tracking_mode {
 struct session {
 	struct session_names *names; /* NULL: nothing said; session_fini() frees it */
 	uint8_t resp;		     /* dialect: 2 or 3                             */
-	bool unlimited;		     /* it may do everything: nothing need be checked */
+	bool unlimited : 1;	     /* it may do everything: nothing need be checked */
+	uint8_t side_route : 4;	     /* enum side_route */
+	uint8_t apart : 3;	     /* memcached: enum session_apart */
 	uint16_t last_command;	     /* its op_info.id + 1; 0: none yet */
 	union {
 		struct {
@@ -57,9 +59,7 @@ struct session {
 	};
 	uint32_t database;	  /* SELECT */
 	uint16_t server_database; /* the same with `distribution: single`; else 0 */
-	uint8_t side_route;	  /* enum side_route */
 	uint8_t silent; /* so many SUBSCRIBEs were answered by the process that it came from */
-	uint8_t apart;	/* memcached: enum session_apart                                     */
 	uint8_t prefix_bytes;	       /* of `prefix`; 0: keys are as on the servers */
 	const char *prefix;	       /* of its database's keys. The newest snapshot's */
 	const struct redis_user *user; /* the same; NULL: none of `redis_users` */

@@ -23,6 +23,7 @@ static bool is_peer(const struct client_conn *c)
 
 static void choose(struct client_conn *c, unsigned side)
 {
+	static_assert(SIDE_ROUTE_MAX <= 16, "session.side_route has four bits");
 	c->session.side_route = (uint8_t)side;
 	/* The client's remaining input is for the new route, so parse it again. */
 	client_pause(c);
