@@ -85,7 +85,9 @@ def test_it_has_all_names_the_units_the_samples_and_the_licences(root):
                  "share/doc/twinring/samples/nutcracker.yml", "share/doc/twinring/LICENSE"):
         assert (root.top / path).stat().st_size > 0
     licences = root.top / "share/doc/twinring/licences"
-    listed = {line.split()[0] for line in (licences / "README").read_text().splitlines()[3:]}
+    _, packages, libgcc = (licences / "README").read_text().split("\n\n")
+    assert "GCC Runtime Library Exception" in libgcc
+    listed = {line.split()[0] for line in packages.splitlines()}
     assert listed >= set("curl glibc jansson libbsd libevent libyaml openssl uthash xxhash zlib "
                          "zookeeper".split())
     assert all((licences / name).stat().st_size > 500 for name in listed | {"LGPL-2.1"})
