@@ -63,6 +63,8 @@ twice=$(make -s install-list 2>/dev/null | sort | uniq -d)
 version=$("$BUILD/twinring-proxy" --version | grep -oE '[0-9][0-9.]*[0-9]' | head -n 1)
 [ "$(sed -n '1s/.*(\(.*\)).*/\1/p' deploy/debian/changelog)" = "$version" ] ||
 	complain "deploy/debian/changelog does not begin with version $version"
+! grep -nE '^  .{79}' deploy/debian/changelog ||
+	complain "deploy/debian/changelog: lintian allows 80 columns"
 
 # Metrics.
 missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/stats/metrics.def | while read -r name; do
