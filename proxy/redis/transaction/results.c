@@ -77,23 +77,32 @@ static struct slice next_expected(struct slice *all, struct expected *e)
 	return text;
 }
 
-/* Take the results of a command's pieces from *rest. If a piece has failed, so has the command. */
-static void put_joined(struct scratch *out, const struct expected *e, struct slice *rest)
+/* Take the results of a command's pieces from *rest. If a piece has failed, so has the command.
+ * -TRYAGAIN promises that a write has not run, so it stands only if all pieces say it. */
+static void put_joined(struct scratch *out, const struct request *req, const struct expected *e,
+		       struct slice *rest)
 {
+	const struct op_info *info = &resp_command_at(e->id)->op;
 	const size_t begin = out->n;
+	bool may_have_run = false;
 	struct slice error = { 0 }, result = { 0 };
 	int64_t sum = 0, number;
 	struct resp_cursor values;
 	if (e->merge == MERGE_ARRAY) resp_put_head(out, '*', e->pieces);
 	for (uint32_t i = 0; i < e->pieces; i++) {
 		result = resp_next_value(rest);
+		may_have_run |= !answer_says_try_again(ERR_NONE, result);
 		if (resp_is_error(result)) error = result.n > 0 ? result : too_few;
 		else if (resp_integer(result, &number)) sum += number;
 		else if (resp_enter(result, &values)) scratch_puts(out, values.bytes);
 	}
 	if (error.n > 0) {
 		out->n = begin;
-		scratch_puts(out, error);
+		if (may_have_run && info->access != OP_READ &&
+		    answer_says_try_again(ERR_NONE, error))
+			req->pool->codec->encode_failure(info, ERR_UNCONFIRMED_PART, NULL,
+							 req->pool->on_failure, 1, out);
+		else scratch_puts(out, error);
 	} else if (e->merge == MERGE_SUM) {
 		resp_put_head(out, ':', (uint64_t)sum);
 	} else if (e->merge == MERGE_OK) {
@@ -128,7 +137,7 @@ static uint32_t put_results(struct scratch *out, const struct request *req, stru
 		const struct slice text = next_expected(&expected, &e);
 		if (e.form == QUEUED_OWN) continue;
 		if (rest.n == 0) scratch_puts(out, too_few);
-		else if (e.pieces > 1) put_joined(out, &e, &rest);
+		else if (e.pieces > 1) put_joined(out, req, &e, &rest);
 		else if (e.form == QUEUED_EDITED)
 			put_edited(out, req, text, resp_next_value(&rest));
 		else resp_put_without_prefix(out, e.id, resp_next_value(&rest), req->prefix_bytes);

@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from harness.checkers.oracle import owners
 from harness.clients.wire import command
 from harness.pools.walk import Walk
 from harness.processes.proxy import pool
@@ -115,3 +116,23 @@ def test_a_transaction_whose_parts_meet_at_one_server_gets_all_its_keys(world, b
     *_, reply = client.resp_all([*TRANSACTION[:-1], ("RPOPLPUSH", "{t}from", "{t}to"), ("EXEC",)])
     assert reply.endswith(b"$1\r\na\r\n")
     assert client.resp("LRANGE", "{t}to", 0, -1) == b"*2\r\n$1\r\na\r\n$1\r\nb\r\n"
+
+
+def test_nor_does_such_a_write_in_a_transaction_that_runs_per_server(world):
+    stays, leaves, comes = servers = world.redis(3)
+    old, new = (pool("redis", [stays.text, s.text], timeout_ms=20000, transactions="per_server")
+                for s in (leaves, comes))
+    proxy = world.proxy({"p": old}, threads=1)
+    client = world.add(proxy.raw(timeout=30))
+    key_at = {server: key for key, server in owners(old, [key.encode() for key in KEYS]).items()}
+    small, large = key_at[stays.text], key_at[leaves.text]
+    assert leaves.call("SET", large, os.urandom(3_000_000)) == b"+OK\r\n"
+    assert comes.call("CONFIG", "SET", "proto-max-bulk-len", "1mb") == b"+OK\r\n"
+    Walk([proxy], old, new, servers, [], storage=True).to("prepare").to("hold").to("dual")
+    for words in [("MULTI",), ("MSET", small, "new", large, "new"), ("MSET", large, 1, large, 2),
+                  ("MGET", small, large), ("APPEND", small, "!")]:
+        client.resp(*words)
+    _, in_part, not_run, read, appended = client.resp("EXEC").splitlines()
+    assert in_part.startswith(b"-UNCONFIRMED")
+    assert not_run.startswith(b"-TRYAGAIN") and read.startswith(b"-TRYAGAIN")
+    assert appended == b":4" and client.resp("GET", small) == b"$4\r\nnew!\r\n"

@@ -181,9 +181,11 @@ class RedisKeys:
     @staticmethod
     def refusal(talk, replies, waited_s):
         """The allowed difference, if these replies refuse a request that has waited so long."""
+        is_split = talk.cell.row.covers in (("mset",), ("msetex",), ("transaction-parts",))
+        if is_split and len(replies) > 2 and isinstance(replies[-1], list):
+            replies = replies[-1]  # of EXEC
         if not replies or not isinstance(replies[-1], Error):
             return None
-        is_split = talk.cell.row.covers in (("mset",), ("msetex",))
         if replies[-1].text.startswith(b"UNCONFIRMED") and is_split:
             talk.ran_in_part = waited_s >= COPY_WAIT_S  # for a large key
             return allowed.PART_RUN if talk.ran_in_part else None

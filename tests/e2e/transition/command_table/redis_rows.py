@@ -229,7 +229,10 @@ def transaction(text, covers=("multi", "exec", "transaction")):
     parsed = Text(text)
 
     def play(talk):
-        talk.note("EXEC", (yield from plays.transact(talk, *parsed.fill(talk))))
+        reply = yield from plays.transact(talk, *parsed.fill(talk))
+        if talk.ran_in_part and talk.cell.keys[1].place not in ("absent", "deleted"):
+            reply[-1] += 1  # the first attempt has deleted the key on the other server
+        talk.note("EXEC", reply)
     return parsed.row(play, " in MULTI", covers)
 
 
