@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 
 echo "== packages"
 deploy/install-deps.sh demo
-echo "== build (about a minute the first time)"
+echo "== build: the first time, about seven minutes of CPU time, shared by $(nproc) cores"
 # The compiler's warnings and errors still show: they go to standard error.
 "${MAKE:-make}" --no-print-directory -j"$(nproc)" MODE=release all >/dev/null
 # Debian's own Python, which has Debian's client libraries; another may come first in PATH.

@@ -302,8 +302,8 @@ class Reader(threading.Thread):
     def __init__(self, plane, keys):
         super().__init__(daemon=True)
         self.plane, self.keys = plane, keys
-        self.reads, self.failed = 0, []  # failed: (monotonic time, key, error)
-        self.misses = 0
+        self.reads, self.failed = 0, []  # failed: (key, error)
+        self.missed = []
         self.halt = threading.Event()
 
     def run(self):
@@ -312,10 +312,11 @@ class Reader(threading.Thread):
         while not self.halt.is_set():
             key = rng.choice(self.keys)
             try:
-                self.misses += client.get(key) is None
+                if client.get(key) is None:
+                    self.missed.append(key)
                 self.reads += 1
             except (MemcacheError, OSError) as e:
-                self.failed.append((time.monotonic(), key, str(e)))
+                self.failed.append((key, str(e)))
             time.sleep(0.001)
         client.close()
 
@@ -331,7 +332,7 @@ class Reader(threading.Thread):
         """Claim that nothing has failed since."""
         reads, failed = self.reads - mark[0], self.failed[mark[1]:]
         check(not failed and reads > 0, f"{text}: {reads} reads, {len(failed)} failed"
-              + (f", first: {failed[0][1:]}" if failed else ""))
+              + (f", first: {failed[0]}" if failed else ""))
 
 
 def direct(server):
@@ -391,7 +392,7 @@ def act_add(plane, caches, reader):
           f"of {KEYS} keys written now, {share} are in {extra.name} (a quarter is {KEYS // 4})")
     plane.wait_rest()
     reader.undisturbed(mark, "a client kept reading meanwhile")
-    check(reader.misses == 0, "and found every key: the keys were moved to their new server")
+    check(not reader.missed, "and found every key: the keys were moved to their new server")
     plane.ctl("log")
     caches.append(extra)
     plane.ctl("trace", POOL, "user:1")
@@ -423,26 +424,24 @@ def act_kill(plane, caches, reader):
     plane.wait_vote()
     owners = {k: plane.owner(k) for k in reader.keys}
     key = next(k for k in reader.keys if owners[k] == victim.name)
-    mark = reader.mark()
+    mark, misses = reader.mark(), len(reader.missed)
     killed = time.monotonic()
     plane.processes.stop(victim.proc, signal.SIGKILL)
 
     # The proxy's own finding, at once; then the coordinator's verdict.
     wait_for(lambda: plane.stats()[POOL][victim.name]["tko"] > 0, 5, "TKO")
     check(True, f"after {(time.monotonic() - killed) * 1000:4.0f} ms the proxy has it marked down "
-          "(TKO): its keys fail at once, nothing waits for it")
+          "(TKO): no request waits for it")
     limit = FALL * INTERVAL_MS / 1000 + 1
     wait_for(lambda: plane.owner(key) != victim.name, 10, "the ejection")
     took = time.monotonic() - killed
     check(took <= limit, f"after {took * 1000:4.0f} ms it is ejected (fall x interval + 1 s = "
           f"{limit * 1000:.0f}): {key} is now {plane.owner(key)}'s")
-    ejected = time.monotonic()
     reader.go_on()
-    failed = reader.failed[mark[1]:]
-    late = [f for f in failed if f[0] > ejected + 0.25]
-    others = [f for f in failed if owners[f[1]] != victim.name]
-    check(failed and not late and not others, f"{len(failed)} reads failed, all of its keys and "
-          f"before the ejection: {failed[0][2] if failed else ''}")
+    reader.undisturbed(mark, "the client saw no error")
+    missed = reader.missed[misses:]
+    check({owners[k] for k in missed} == {victim.name},
+          f"{len(missed)} reads missed, and only keys of {victim.name}")
     plane.ctl("status", POOL)
     plane.ctl("trace", POOL, key)
 

@@ -71,6 +71,7 @@ def act_begin(processes: Processes, build: str) -> tuple[Plane, Server, Server]:
     spec = textwrap.dedent(f"""\
         protocol: redis
         mode: storage
+        hash: murmur
         servers:
           - {{name: store1, host: {HOST}, port: {first.port}, rack: a,
              replicas: ["{HOST}:{second.port} b"]}}

@@ -5,6 +5,7 @@ are. Packages are installed by `make check-readme`, in a clean Debian.
 """
 
 import os
+import subprocess
 
 import pytest
 
@@ -58,3 +59,13 @@ def test_nothing_is_skipped_that_is_not_there():
 ])
 def test_what_counts_as_the_same(says, printed, same):
     assert page.matches(says, printed) == same
+
+
+@pytest.mark.parametrize("part, programs", [
+    ("demo", env.PROXY), ("demo_plane", env.PROXY.parent), ("demo_replicas", env.PROXY.parent)],
+    ids=["proxy", "plane", "replicas"])
+@pytest.mark.alone  # the demo also says how fast things happen
+def test_each_claim_of_the_demo_holds(part, programs):
+    shown = subprocess.run(["/usr/bin/python3", "-B", env.ROOT / f"deploy/demo/{part}.py", programs],
+                           capture_output=True, text=True, timeout=300, check=False)
+    assert shown.returncode == 0 and "All as it should be" in shown.stdout, shown.stdout + shown.stderr
