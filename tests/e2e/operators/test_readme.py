@@ -64,6 +64,7 @@ def test_what_counts_as_the_same(says, printed, same):
 @pytest.mark.parametrize("part, programs", [
     ("demo", env.PROXY), ("demo_plane", env.PROXY.parent), ("demo_replicas", env.PROXY.parent)],
     ids=["proxy", "plane", "replicas"])
+@pytest.mark.slow
 @pytest.mark.alone  # the demo also says how fast things happen
 def test_each_claim_of_the_demo_holds(part, programs):
     shown = subprocess.run(["/usr/bin/python3", "-B", env.ROOT / f"deploy/demo/{part}.py", programs],
