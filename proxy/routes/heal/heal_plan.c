@@ -38,8 +38,7 @@ struct key_view {
 	/* `absent` has the racks that do not have the key. `large` has the racks in which the key
 	 * is too large to dump. */
 	uint32_t absent, large;
-	/* The racks that restarted later than the target, and have not been compared since. */
-	uint32_t younger;
+	uint32_t younger; /* the racks that restarted later than the target */
 	/* The racks in which the check did not read the key. A check leaves a key unread if the
 	 * server's memory is full and the key is rarely used. A read would have delayed the key's
 	 * eviction. */
@@ -131,8 +130,7 @@ static void add_replica(struct key_view *v, uint32_t rack)
 	if (!exists(c)) v->absent |= bit;
 	if (c->is_filling) v->e.filling |= bit;
 	if (c->has_restarted) v->e.restarted |= bit;
-	if (c->has_restarted && c->server->saw_restart &&
-	    c->server->facts.run_us > target->server->facts.run_us)
+	if (c->server->saw_restart && c->server->facts.run_us > target->server->facts.run_us)
 		v->younger |= bit;
 	if (c->evicts != 0) v->e.evicting |= bit;
 	if (is_large(c)) v->large |= bit;
@@ -401,8 +399,9 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	/* A server that restarted later than the target has no vote, because the restart may have
 	 * lost writes that the target has. This applies even to the server from which we copied the
 	 * target's value. That server may have restarted after our copy, and come back with an
-	 * older value. */
-	if (e->digests[e->target] != 0) voters &= ~v->younger;
+	 * older value. It votes again once its own filling or comparison has ended without a
+	 * report of this key. */
+	if (e->digests[e->target] != 0) voters &= ~(v->younger & unsure);
 	/* We copied the key, and it has since disappeared from all other racks. Choose one of them
 	 * as the source, which deletes the key from the target. The delete does no harm even if the
 	 * other racks have merely evicted the key. */

@@ -605,6 +605,31 @@ def test_filling_copies_no_key_again_from_a_source_that_has_just_restarted(world
     assert each(cluster, "LRANGE", "l", 0, -1) == [[b"old"], [b"old", b"new"]]
 
 
+def test_filling_takes_no_write_for_the_fragment_of_a_store_that_was_filled_first(world):
+    """Both stores start empty. The younger one ends its filling with a part of the list."""
+    cluster = started(world, [1, 1])
+    older, younger = cluster.nodes
+    c = world.add(older.raw())
+    c.resp("SET", "up", 0)
+    wait_healed(cluster, ("GET", "up"), b"0")
+    for item, node, other in [(b"1", older, younger), (b"2", younger, older)]:
+        wait_polled(node)
+        other.store.call("ACL", "SETUSER", "default", "-scan")  # nothing can be filled yet
+        empty(node)
+        wait_for(lambda n=node: mark_of(n).endswith(b"empty"), 60, "the mark")
+        older.store.call("HSET", "twinring:heal", "lease/", f"other {2**50}")
+        wait_for(lambda i=item: c.resp("SET", "up", i) and each(cluster, "GET", "up") == [i, i],
+                 20, "a write")
+        c.resp("RPUSH", "l", item)
+        wait_for(lambda i=item: each(cluster, "LINDEX", "l", -1) == [i, i], 20, "the push")
+    older.store.call("ACL", "SETUSER", "default", "+scan")
+    wait_for(lambda: not mark_of(younger), 60, "the end of the first filling")
+    assert mark_of(older).endswith(b"empty")
+    older.store.call("HDEL", "twinring:heal", "lease/")
+    wait_for(lambda: not mark_of(older), 60, "the end of the second filling")
+    assert each(cluster, "LRANGE", "l", 0, -1) == [[b"1", b"2"], [b"2"]]
+
+
 def test_a_mend_waits_for_the_rack_that_alone_knows_what_the_source_lacks(world):
     cluster = started(world, [1, 1, 1])
     knowing, target, source = cluster.nodes
