@@ -261,6 +261,10 @@ static enum ctl_exit withdraw(struct ctl *c, const char *source, struct mapping 
 		const enum ctl_exit end = await_end(c, source, m.database, &is_mapped);
 		if (e == CTL_OK) e = end;
 	}
+	if (!is_mapped && e == CTL_FAILED)
+		ctl_say(
+		    "%s: the abort is not finished, and pool %s still exists; repeat this command",
+		    source, m.pool);
 	if (!is_mapped) return e;
 	e = write_mapping(c, source, m, "split resumed");
 	return e == CTL_OK ? refuse_abort(source, m) : e;

@@ -76,7 +76,7 @@ class Split:
         self.hosts, self.plane = hosts, hosts.plane
         self.database, self.pool = database, f"db{database}"
         self.instances = start_all([hosts.unstarted_redis() for _ in range(count)])
-        self.is_asked = self.is_withdrawn = self.needs_flush = False
+        self.is_asked = self.is_withdrawn = self.needs_flush = self.is_half_aborted = False
 
     def ask(self):
         """The command refuses while it cannot reach a server or a coordinator."""
@@ -86,9 +86,10 @@ class Split:
         return done
 
     def abort(self):
-        """The command refuses once the database is mapped."""
+        """The command refuses once the database is mapped, and gives up without a coordinator."""
         done = self.hosts.try_ctl("split", "abort", "p")
         self.is_withdrawn |= done.returncode == 0
+        self.is_half_aborted = "repeat this command" in done.stderr
         self.needs_flush |= "Flush them before you use them again" in done.stdout + done.stderr
         return done
 

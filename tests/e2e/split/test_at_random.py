@@ -79,6 +79,9 @@ def finish(split):
         if report.get("phase") == "aborted":
             say(f"  the coordinator has given up: {report['detail']}")
             split.abort()
+        elif split.is_half_aborted:
+            say("  the abort is repeated")
+            split.abort()
         assert split.is_over(), (report, split.plane.status())
         return True
     wait_for(is_over, 120, "the end of the split", every=0.2)

@@ -38,6 +38,21 @@ def test_an_abort_lifts_the_fence(world, failpoint):
     assert [key_counts(redis) for redis in site.new] == [{}, {}]
 
 
+@pytest.mark.slow  # the command waits a minute for a coordinator
+@pytest.mark.parametrize("failpoint", ["split fenced", "split cut"])
+def test_an_abort_that_stops_waiting_is_finished_by_the_next_one(world, failpoint):
+    site, writers = loaded_site(world)
+    site.die_at(failpoint)
+    abort = site.begin_ctl("split", "abort", "p")
+    assert abort.exit_code() == FAILED and "repeat this command" in abort.said(), abort.said()
+    site.agent.launch()
+    wait_for(lambda: not site.report(), 60, "the end of the split")
+    abort = site.begin_ctl("split", "abort", "p")
+    assert abort.exit_code() == 0, abort.said()
+    writers.check()
+    site.check_stayed()
+
+
 def test_an_abort_comes_too_late(world):
     site, writers = loaded_site(world)
     site.die_at("split mapped")
