@@ -388,8 +388,8 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	w->next_client_id = 1;
 	LIST_INIT(&w->clients);
 	LIST_INIT(&w->pauses.list);
-	static_assert(sizeof(struct client_conn) <= 288,
-		      "an idle client may cost 300 bytes in all");
+	/* An idle client may cost 300 bytes, with its share of the slab's unused end. */
+	static_assert(sizeof(struct client_conn) <= 288);
 	freelist_init_slab(&w->client_pool, sizeof(struct client_conn), CLIENTS_PER_SLAB);
 	if (!core_init(&w->core, index, stats_worker(shared->stats, index)) ||
 	    !mailbox_init(&w->mail, &w->core.loop, worker_on_mail, w)) {

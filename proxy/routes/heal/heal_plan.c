@@ -399,8 +399,8 @@ static uint32_t fill_source(const struct key_view *v, bool is_repeat)
 	/* A server that restarted later than the target has no vote, because the restart may have
 	 * lost writes that the target has. This applies even to the server from which we copied the
 	 * target's value. That server may have restarted after our copy, and come back with an
-	 * older value. It votes again once its own filling or comparison has ended without a
-	 * report of this key. */
+	 * older value. It votes again once its own filling or comparison has ended, unless a
+	 * report, a hint or a flag says that its value of this key is in doubt. */
 	if (e->digests[e->target] != 0) voters &= ~(v->younger & unsure);
 	/* We copied the key, and it has since disappeared from all other racks. Choose one of them
 	 * as the source, which deletes the key from the target. The delete does no harm even if the
