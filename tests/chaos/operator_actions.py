@@ -110,7 +110,11 @@ class Operator(Actor):
         box, kind = unfit.box, type(unfit).__name__
         unfit.spoil()
         self.journal.write(f"operator: {box.address} is not ready for the store: {kind}")
-        yield from self.ctl("expand", STORE, box.address, self.new_name(servers))
+        expand = "expand", STORE, box.address, self.new_name(servers)
+        code, text = yield from self.ctl(*expand)
+        if code and "has keys, which the change can delete" in text:
+            # An edit by hand gets no such warning. Then only the agent protects these keys.
+            yield from self.ctl(*expand, "--lose-keys")
         if not (yield from self._is_complained_of(unfit, 30)):
             yield self.random.uniform(3, 6)  # nobody has noticed: it is in use
         elif self.random.random() < 0.3:
