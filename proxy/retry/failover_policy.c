@@ -380,7 +380,12 @@ static void entry_end_in_doubt(struct failover_entry *e)
 static void entry_on_findings(struct failover_entry *e, const struct write_findings *found)
 {
 	struct retry_entry *base = &e->base;
-	const bool is_proven = write_check_proves(found, &e->origin);
+	/* The offset counts only for a pop that has removed elements. For a request that has
+	 * changed nothing, it would not rule out that an already replaced primary gave the reply.
+	 */
+	const bool is_proven = write_check_proves(found, &e->origin) ||
+			       (entry_has_elements(e) &&
+				redis_was_promoted_after(found->replication, base->reply.offset));
 	if (is_proven || entry_has_last_copy(e)) {
 		const struct answer kept = retry_entry_early_answer(base);
 		metric_add(&queue_of(e)->primary->stats->m[SERVER_confirmed_later], is_proven);

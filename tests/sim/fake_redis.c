@@ -72,6 +72,7 @@ static void put_own_reply(struct fake_redis *r, struct sock *s, const char *line
 	} else if (begins(line, "INFO")) {
 		scratch_printf(&text, "run_id:%s\r\nrole:%s\r\nmaster_replid:%s\r\n", r->process,
 			       r->is_replica ? "slave" : "master", r->history);
+		if (r->more_info != NULL) scratch_puts(&text, slice_of(r->more_info));
 		resp_put_bulk(out, scratch_slice(&text));
 	} else if (begins(line, "GET twinring:label")) {
 		label_print(&r->label, &text);

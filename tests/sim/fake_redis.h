@@ -15,6 +15,7 @@ enum { COMMANDS_MAX = 32, INSTANCES = 2 };
 
 struct fake_redis {
 	const char *process, *history;
+	const char *more_info; /* further lines of INFO, or NULL */
 	struct label label;
 	bool is_replica, lacks_replica, holds_wait, is_alone, is_silent;
 	/* Pairs of the beginning of one of the proxy's own commands, and another reply to it. */

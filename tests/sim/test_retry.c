@@ -443,6 +443,40 @@ START_TEST(a_pop_is_delivered_only_if_its_primary_died_right_after_the_reply)
 }
 END_TEST
 
+static const struct {
+	const char *info;
+	bool has_pop;
+} successors[] = {
+	{ "master_replid2:aaaa\r\nsecond_repl_offset:101\r\n", true },
+	{ "master_replid2:aaaa\r\nsecond_repl_offset:100\r\n", false },
+	{ "master_replid2:cccc\r\nsecond_repl_offset:101\r\n", false },
+	{ "master_replid2:aaaa\r\nsecond_repl_offset:-1\r\n", false },
+};
+
+/* _i: each successor, with LPOP and BLPOP. */
+START_TEST(a_pop_is_delivered_if_a_slow_replica_was_promoted_after_it)
+{
+	const bool blocks = _i & 1, has_pop = successors[_i / 2].has_pop;
+	struct sock *c = start_with("    timeout_ms: 5000\n", true);
+	instances[0].lacks_replica = true;
+	instances[0].more_info = "master_repl_offset:100\r\n";
+	instances[1].more_info = successors[_i / 2].info;
+	sim_send(c, blocks ? "BLPOP q 0\r\n" : "LPOP q\r\n");
+	replies(0, "$3\r\njob\r\n");
+	pass_ms(200);
+	instances[0].more_info = "master_repl_offset:200\r\n";
+	pass_ms(300);
+	kill_primary();
+	promote();
+	pass_ms(3000);
+	if (has_pop) sim_expect(c, "%s$3\r\njob\r\n", blocks ? "*2\r\n$1\r\nq\r\n" : "");
+	else sim_take_line(c, "-UNCONFIRMED");
+	answered(1, "");
+	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), !has_pop);
+	stop_now();
+}
+END_TEST
+
 START_TEST(a_switchover_that_is_undone_confirms_the_write)
 {
 	struct sock *c = start_unchecked("INCR n", ":1\r\n");
@@ -977,6 +1011,8 @@ int main(void)
 	tcase_add_loop_test(t, the_heir_confirms_a_write_of_the_old_primary, 0, 2);
 	tcase_add_loop_test(t, a_pop_is_delivered_only_if_its_primary_died_right_after_the_reply, 0,
 			    4 * POP_STORIES);
+	tcase_add_loop_test(t, a_pop_is_delivered_if_a_slow_replica_was_promoted_after_it, 0,
+			    2 * (sizeof(successors) / sizeof(successors[0])));
 	tcase_add_loop_test(t, another_primary_confirms_nothing_and_gets_no_element, 0, 3);
 	tcase_add_test(t, a_switchover_that_is_undone_confirms_the_write);
 	tcase_add_loop_test(t, a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir, 0,

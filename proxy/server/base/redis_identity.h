@@ -26,4 +26,14 @@ struct redis_identity redis_identity_of(struct slice info);
  * only the section "replication". */
 bool redis_identity_has_lasted(const struct redis_identity *was, const struct redis_identity *now);
 
+/* A point in a primary's replication stream. */
+struct redis_offset {
+	uint64_t history; /* as in redis_identity */
+	uint64_t bytes;	  /* master_repl_offset; 0: the point is not known */
+};
+
+struct redis_offset redis_offset_of(struct slice info);
+/* True if the process that gave `info` had replicated up to `offset` when it was promoted. */
+bool redis_was_promoted_after(struct slice info, struct redis_offset offset);
+
 #endif

@@ -13,6 +13,7 @@
 #define TWINRING_PROXY_SERVER_BASE_RETRY_HOOKS_H
 
 #include "proxy/server/base/dest.h"
+#include "proxy/server/base/redis_identity.h"
 
 struct conn;
 
@@ -31,6 +32,9 @@ struct early_reply {
 	 * - The reply came late. The primary has stalled, and may have lost its replicas meanwhile.
 	 * - The primary stayed up, but no replica confirmed the write. */
 	bool may_be_unreplicated;
+	/* An instance that has replicated up to here has the write. It is known only once a recheck
+	 * has been answered (conn/conn_check.h). */
+	struct redis_offset offset;
 };
 
 struct retry_hooks {

@@ -120,6 +120,7 @@ static void on_info(struct conn *c, struct conn_check *check, struct slice reply
 	struct redis_identity now = redis_identity_of(reply);
 	if (c->redis.identity.process == 0) c->redis.identity = now;
 	check->is_refused |= !redis_identity_has_lasted(&c->redis.identity, &now);
+	check->offset = redis_offset_of(reply);
 	if (now.is_master && check->is_recheck) c->redis.identity.history = now.history;
 }
 

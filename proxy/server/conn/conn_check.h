@@ -46,6 +46,7 @@ struct conn_check {
 	bool is_refused;
 	bool is_waived; /* twinring:copies is 1 */
 	struct proof proof;
+	struct redis_offset offset; /* from its INFO */
 };
 
 void check_send(struct conn *c, struct prover *p, struct conn_check *check);

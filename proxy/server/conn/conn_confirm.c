@@ -36,6 +36,7 @@ struct held_reply {
 	/* The primary may never have sent the write to a replica: see
 	 * early_reply.may_be_unreplicated. */
 	bool may_be_unreplicated;
+	struct redis_offset offset; /* see early_reply.offset */
 };
 
 /* A check, and the replies that it covers. */
@@ -156,7 +157,8 @@ static void share_reply(const struct conn *c, const struct request *req, const s
 	struct early_reply early = { .kind = h->reply.kind,
 				     .hits = h->reply.hits,
 				     .has_not_written = h->has_not_written,
-				     .may_be_unreplicated = h->may_be_unreplicated };
+				     .may_be_unreplicated = h->may_be_unreplicated,
+				     .offset = h->offset };
 	if (h->bytes.n > 0) early.buf = buf_hold(&c->core->bufs, h->buf, h->bytes, &early.bytes);
 	c->core->retry.hooks->on_held(req, &early);
 	if (early.buf) buf_unref(early.buf);
@@ -180,6 +182,15 @@ static void record_missing_replica(const struct conn *c)
 	const struct conn_confirm *state = c->confirm;
 	for (uint64_t n = state->held_first; n < state->held_end; n++)
 		held_at(state, n)->may_be_unreplicated = true;
+	conn_confirm_share_held(c);
+}
+
+/* A reply keeps its first offset, because a slow replica reaches that one soonest. */
+static void record_offset(const struct conn *c, struct redis_offset offset)
+{
+	const struct conn_confirm *state = c->confirm;
+	for (uint64_t n = state->held_first; n < state->held_end; n++)
+		if (held_at(state, n)->offset.bytes == 0) held_at(state, n)->offset = offset;
 	conn_confirm_share_held(c);
 }
 
@@ -444,6 +455,7 @@ void conn_confirm_settle(struct conn *c)
 static void recheck_on_open(struct conn *c, const struct checked_batch *b)
 {
 	const struct dest *d = c->dest;
+	record_offset(c, b->check.offset);
 	if (held_for_us(c) >= RETRY_SILENCE_US) record_missing_replica(c);
 	if (!has_waited_enough(c)) return;
 	batch_decide(c, b, ERR_UNCONFIRMED);

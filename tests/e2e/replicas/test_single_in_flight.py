@@ -8,7 +8,7 @@ import pytest
 
 from harness.clients.wire import command, decode
 from harness.env import patience, scaled, wait_for
-from harness.pools.promotions import OK, Fleet
+from harness.pools.promotions import OK, Fleet, info, wait_for_rechecks
 from harness.processes.agent import Plane
 from harness.processes.zookeeper import Ensemble
 
@@ -129,6 +129,10 @@ def pop_without_confirmation(fleet, c, *pop):
     wait_for(lambda: peers(primary, rb"flags=b .*cmd=wait")
              and all(b"cmdstat_lpop" in r.call("INFO", "commandstats") for r in replicas),
              patience(10), "the pop")
+    wait_for_rechecks(primary)
+    offset = int(info(primary, "replication")["master_repl_offset"])
+    wait_for(lambda: all(int(info(r, "replication")["master_repl_offset"]) >= offset
+                         for r in replicas), patience(10), "the copies")
     return primary
 
 

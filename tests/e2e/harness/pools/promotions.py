@@ -28,6 +28,15 @@ def label(redis):
     return json.loads(decode(redis.call("GET", "twinring:label")) or "{}")
 
 
+def wait_for_rechecks(primary):
+    """While a confirmation is late, the proxy repeats WAIT, and its recheck, every 50 ms."""
+    def waits():
+        stats = info(primary, "commandstats").get("cmdstat_wait", "calls=0")
+        return int(stats.split(",")[0].removeprefix("calls="))
+    before = waits()
+    wait_for(lambda: waits() >= before + 6, patience(10), "rechecks for more than 200 ms")
+
+
 def users(redis):
     """The users that the coordinator has made for replicas."""
     return [u for u in decode(redis.call("ACL", "USERS")) if u.startswith(b"twinring-replica-")]
