@@ -88,10 +88,14 @@ class Fleet:
         self.relay.sock.only = None
 
     def fail_changes(self):
-        for key in self.set:
-            assert self.fails(b"set %s 0 0 1\r\n8" % key, "SET", key, 8)
-        for key in self.deleted:
-            assert self.fails(b"delete " + key, "DEL", key)
+        """Only a key that a ring change has already moved away from s0 may be changed."""
+        done = [key for key in self.set
+                if not self.fails(b"set %s 0 0 1\r\n8" % key, "SET", key, 8)]
+        done += [key for key in self.deleted if not self.fails(b"delete " + key, "DEL", key)]
+        wait_for(lambda: not self.keys_at(0, done), 2, f"the end of the move of {done}")
+        self.set, self.deleted = ([key for key in keys if key not in done]
+                                  for keys in (self.set, self.deleted))
+        assert self.set and self.deleted
         self.wait_pending(at_least=len(self.set + self.deleted))
 
     def wait_pending(self, at_least):

@@ -220,7 +220,10 @@ class Proxy(Process):
 
     def addr(self, pool_name=None):
         """(host, port) of the pool's listener, or of the only one."""
-        listeners = self.ready["listeners"]
+        ready = self.ready
+        if ready is None:
+            raise ConnectionRefusedError(f"{self.name} is not ready")
+        listeners = ready["listeners"]
         if env.UNDER_TEST != "twinring":
             text = listeners[pool_name or next(iter(listeners))]
         elif pool_name is None:
