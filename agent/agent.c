@@ -374,7 +374,8 @@ static void agent_on_identity(void *ctx)
 static void agent_tell_state(void *ctx)
 {
 	struct agent *a = ctx;
-	const bool is_cut_off = !a->host.connected || a->office_session == STORE_LOST;
+	const bool is_cut_off = !a->host.connected || a->office_session == STORE_LOST ||
+				serial_memory_is_refreshing(a->serials);
 	push_agent_state(a->host.push, json_pack("{s:b, s:O*, s:O*}", "cut_off", is_cut_off,
 						 "terms", serial_memory_terms(a->serials),
 						 "origins", origins_watch_get(a->origins)));
@@ -408,6 +409,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 	bool was = a->host.connected;
 	a->host.connected = session != STORE_LOST;
 	a->session = session;
+	if (a->host.connected && !was && a->serials) serial_memory_refresh(a->serials);
 	if (session == STORE_NEW_SESSION) agent_count(&a->metrics, AGENT_METRIC_store_sessions);
 	if (session == STORE_LOST) agent_count(&a->metrics, AGENT_METRIC_store_losses);
 	if (a->office == a->host.store) agent_on_office_session(a, session);

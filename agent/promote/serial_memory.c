@@ -14,6 +14,7 @@ struct serial_memory {
 	json_t *watched; /* the names of the watched pools */
 	json_t *serials; /* {FLEET ID: {POOL: SERIAL}} */
 	json_t *terms;
+	bool is_refreshing;
 	void (*on_terms)(void *ctx);
 	void *ctx;
 };
@@ -29,6 +30,11 @@ uint64_t serial_memory_highest(const struct serial_memory *m, const char *cluste
 json_t *serial_memory_terms(const struct serial_memory *m)
 {
 	return m ? m->terms : NULL;
+}
+
+bool serial_memory_is_refreshing(const struct serial_memory *m)
+{
+	return m && m->is_refreshing;
 }
 
 static void save(const struct serial_memory *m)
@@ -85,6 +91,21 @@ static bool remember_pool(struct serial_memory *m, const char *cluster, const ch
 	return true;
 }
 
+static void watched_path(const struct serial_memory *m, size_t index, char path[STORE_PATH_MAX])
+{
+	pool_path(path, json_string_value(json_array_get(m->watched, index)), "primaries");
+}
+
+static bool has_pending(const struct serial_memory *m)
+{
+	char path[STORE_PATH_MAX];
+	for (size_t i = 0; i < json_array_size(m->watched); i++) {
+		watched_path(m, i, path);
+		if (mirror_data(m->mirror, path)->state == MIRROR_PENDING) return true;
+	}
+	return false;
+}
+
 static void on_change(void *ctx)
 {
 	struct serial_memory *m = ctx;
@@ -102,6 +123,7 @@ static void on_change(void *ctx)
 			    m, cluster, json_string_value(json_array_get(m->watched, i)));
 		json_decref(doc);
 	}
+	m->is_refreshing = m->is_refreshing && has_pending(m);
 	mirror_sweep(m->mirror);
 	m->on_terms(m->ctx);
 	if (is_higher) save(m);
@@ -124,6 +146,16 @@ void serial_memory_follow(struct serial_memory *m, const struct topology *t)
 void serial_memory_changed(struct serial_memory *m, const char *path)
 {
 	mirror_changed(m->mirror, path);
+}
+
+void serial_memory_refresh(struct serial_memory *m)
+{
+	char path[STORE_PATH_MAX];
+	for (size_t i = 0; i < json_array_size(m->watched); i++) {
+		watched_path(m, i, path);
+		mirror_refresh(m->mirror, path);
+	}
+	m->is_refreshing = has_pending(m);
 }
 
 struct serial_memory *serial_memory_new(struct io_loop *loop, struct store *store,

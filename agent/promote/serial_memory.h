@@ -30,6 +30,10 @@ void serial_memory_follow(struct serial_memory *m, const struct topology *t);
 /* Call it when the tree reports a change of `path`. If `path` is NULL, any node may have
  * changed. */
 void serial_memory_changed(struct serial_memory *m, const char *path);
+/* Call it when the tree is reachable again. A replica may have been promoted meanwhile. */
+void serial_memory_refresh(struct serial_memory *m);
+/* True from serial_memory_refresh() until all terms have been read again. False for NULL. */
+bool serial_memory_is_refreshing(const struct serial_memory *m);
 /* Returns the highest serial seen for this pool in the fleet with the id `cluster`. Returns 0 if
  * none was seen, or if `m` is NULL. */
 uint64_t serial_memory_highest(const struct serial_memory *m, const char *cluster,

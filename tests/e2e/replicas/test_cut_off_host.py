@@ -1,6 +1,8 @@
 """A host is cut off together with the primary. Its reads wait if the primary may have been
 replaced, and go on if not."""
 
+import time
+
 import pytest
 
 from harness.clients.wire import bulk
@@ -59,6 +61,27 @@ def test_reads_wait_until_the_cut_ends(world, plane, loses_zookeeper):
     wait_for(lambda: site.read().startswith(b"-TRYAGAIN"), 5, "the workers to learn of it")
     for window in windows:
         window.listen()
+    assert wait_for(lambda: (reply := site.read())[:1] != b"-" and reply, 20, "a read") == bulk(
+        b"new")
+
+
+def test_reads_also_wait_while_the_agent_reads_the_terms_again(world, plane):
+    site = Site(world, plane)
+    site.to_replica.cut()
+    site.to_zookeeper.cut()
+    site.relay.refuse()
+    site.relay.drop_all("reset")
+    site.wait_promoted(site.relay)
+    site.set("new")
+    wait_for(lambda: site.read().startswith(b"-TRYAGAIN"), 20, "reads to wait")
+    site.to_zookeeper.down.delay = 0.3
+    site.to_zookeeper.listen()
+    wait_for(lambda: site.cut_agent.log().count("connected to the tree") > 1, 30, "ZooKeeper")
+    for _ in range(3):
+        assert site.read().startswith(b"-TRYAGAIN")
+        time.sleep(0.1)
+    assert site.cut_proxy.log().count("the primary of server s0 is") == 1
+    site.to_replica.listen()
     assert wait_for(lambda: (reply := site.read())[:1] != b"-" and reply, 20, "a read") == bulk(
         b"new")
 

@@ -48,7 +48,7 @@ def wait_reported(cluster, keys):
         reported = {key.decode() for store in stores
                     for name in decode(store.call("KEYS", "twinring:differs/*"))
                     for key in decode(store.call("HKEYS", name))}
-        assert reported == set(keys)
+        assert reported == set(keys), reported
         return not any(decode(store.call("KEYS", "twinring:lacks/*")) for store in stores)
     wait_for(lambda: is_over() and not any(map(mark_of, cluster.nodes)), 60, "the reports")
 
