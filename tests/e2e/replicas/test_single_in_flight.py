@@ -44,12 +44,12 @@ def peers(server, pattern):
             for line in lines if re.search(pattern, line)]
 
 
-def drop(sources, targets):
+def drop(sources, targets, *only):
     assert sources and targets
     for source in sources:
         for target in targets:
             subprocess.run(["iptables", "-w", "-A", "INPUT", "-p", "tcp", "--sport", str(source),
-                            "--dport", str(target), "-j", "DROP"], check=True)
+                            "--dport", str(target), *only, "-j", "DROP"], check=True)
 
 
 def proxy_ports(server):
@@ -58,7 +58,8 @@ def proxy_ports(server):
 
 def hide_confirmations(primary, replicas):
     """The replicas go on, but neither the primary nor the proxy hears from them."""
-    drop(peers(primary, rb"flags=S"), [primary.port])
+    # TCP's own acknowledgements pass. Otherwise the primary could soon send no more.
+    drop(peers(primary, rb"flags=S"), [primary.port], "--tcp-flags", "PSH", "PSH")
     for replica in replicas:
         drop([replica.port], wait_for(lambda r=replica: peers(r, rb"flags=P"), 10, "a subscriber"))
 
