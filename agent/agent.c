@@ -60,10 +60,10 @@ struct agent {
 	struct cut_off *cut_off;
 	struct usage_reporter *teller;
 	struct origins_watch *origins;
+	struct serial_memory *serials;
 	struct newer *newer;		 /* gives the tree back what it has lost */
 	struct election *election;	 /* NULL: never coordinates */
 	struct coordinator *coordinator; /* the same                */
-	struct serial_memory *serials;	 /* the same                */
 	struct reach_contest *contest;	 /* the same                */
 	struct ping ping;
 	struct webhooks *webhooks;
@@ -211,7 +211,7 @@ static void agent_on_topology(void *ctx, const json_t *doc, const struct topolog
 	a->topology = t;
 	certificates_follow(&a->certificates, t);
 	a->may_trim = true;
-	if (a->serials) serial_memory_follow(a->serials, t);
+	serial_memory_follow(a->serials, t);
 	agent_count(&a->metrics, AGENT_METRIC_topologies);
 	log_notice("topology %llu%s", (unsigned long long)t->version,
 		   confirmed ? "" : ", from the cache, not confirmed");
@@ -409,7 +409,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 	bool was = a->host.connected;
 	a->host.connected = session != STORE_LOST;
 	a->session = session;
-	if (a->host.connected && !was && a->serials) serial_memory_refresh(a->serials);
+	if (a->host.connected && !was) serial_memory_refresh(a->serials);
 	if (session == STORE_NEW_SESSION) agent_count(&a->metrics, AGENT_METRIC_store_sessions);
 	if (session == STORE_LOST) agent_count(&a->metrics, AGENT_METRIC_store_losses);
 	if (a->office == a->host.store) agent_on_office_session(a, session);
@@ -424,7 +424,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 		origins_watch_changed(a->origins, NULL);
 		host_gutter_changed(a->notes, NULL);
 		cut_off_changed(a->cut_off, NULL);
-		if (a->serials) serial_memory_changed(a->serials, NULL);
+		serial_memory_changed(a->serials, NULL);
 		if (a->contest) reach_contest_changed(a->contest, NULL);
 	}
 	cut_off_update(a->cut_off);
@@ -454,7 +454,7 @@ static void agent_on_change(void *ctx, const char *path)
 	origins_watch_changed(a->origins, path);
 	host_gutter_changed(a->notes, path);
 	cut_off_changed(a->cut_off, path);
-	if (a->serials) serial_memory_changed(a->serials, path);
+	serial_memory_changed(a->serials, path);
 	if (a->office == a->host.store) agent_on_office_change(a, path);
 	if (a->contest) reach_contest_changed(a->contest, path);
 }
@@ -569,6 +569,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	a->cut_off = cut_off_new(a->loop, &a->host, &a->topology);
 	a->teller = usage_reporter_new(a->loop, &a->host);
 	a->origins = origins_watch_new(a->loop, a->host.store, agent_tell_state, a);
+	a->serials = serial_memory_new(a->loop, a->host.store, c->state_dir, agent_tell_state, a);
 	a->newer = newer_new(a->host.store);
 	if (c->nanny == NANNY_ALWAYS) voter_start(&a->voter, a->loop);
 	if (c->nanny == NANNY_AUTO)
@@ -576,8 +577,6 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	if (c->coordinator) {
 		struct coordinator_times times = { c->ring_grace_ms, c->deregister_after_ms,
 						   LEASE_MS };
-		a->serials =
-		    serial_memory_new(a->loop, a->host.store, c->state_dir, agent_tell_state, a);
 		coordinates.serials = a->serials;
 		a->coordinator = coordinator_new(a->loop, a->office, c->id, &times, &coordinates);
 		a->election = election_new(a->loop, a->office, "lock/coordinator", c->id,

@@ -2,8 +2,8 @@
  * node pools/P/primaries.
  *
  * That node names the primary of each server with replicas, and each write increments the node's
- * serial. Every agent that may become the coordinator watches these nodes, and keeps the serials in
- * a file. If the tree later has a lower serial than the file, the tree was restored from a backup.
+ * serial. Every agent watches these nodes, and keeps the serials in a file. If the tree later has a
+ * lower serial than the file, the tree was restored from a backup.
  *
  * The nodes also have each server's term, a number that grows with each promotion. The agent passes
  * the terms to its host's proxies. So even a proxy that cannot reach the new primary learns of a

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.skipif(not netns.available(), reason="needs root for n
 class Site(Fleet):
     """All reach the first primary through a relay, but for the host in the namespace."""
 
-    def __init__(self, world, plane, **options):
+    def __init__(self, world, plane, may_coordinate=True, **options):
         super().__init__(world, plane, **options)
         self.first, self.replica = self.copies["s0"]
         self.relay = world.relay(self.first.addr)
@@ -28,7 +28,7 @@ class Site(Fleet):
         world.add(netns.Window(self.namespace, self.first.addr, self.relay.port))
         self.to_replica = world.add(netns.Window(self.namespace, self.replica.addr))
         self.to_zookeeper = world.add(netns.Window(self.namespace, plane.ensemble.servers[0].addr))
-        self.cut_agent = plane.agent(run=self.namespace.run)
+        self.cut_agent = plane.agent(run=self.namespace.run, coordinator=may_coordinate)
         self.cut_proxy = plane.proxy_unstarted(self.cut_agent)
         self.cut_proxy.argv[:0] = self.namespace.run
         self.cut_proxy.launch()
@@ -47,9 +47,10 @@ class Site(Fleet):
             return c.resp("GET", "k")
 
 
-@pytest.mark.parametrize("loses_zookeeper", [True, False])
-def test_reads_wait_until_the_cut_ends(world, plane, loses_zookeeper):
-    site = Site(world, plane)
+@pytest.mark.parametrize("loses_zookeeper, may_coordinate",
+                         [(True, True), (False, True), (False, False)])
+def test_reads_wait_until_the_cut_ends(world, plane, loses_zookeeper, may_coordinate):
+    site = Site(world, plane, may_coordinate)
     windows = [site.to_replica] + [site.to_zookeeper] * loses_zookeeper
     for window in windows:
         window.cut()
