@@ -87,11 +87,12 @@ class Fleet:
     def mend(self):
         self.relay.sock.only = None
 
-    def fail_changes(self):
+    def fail_changes(self, are_keys_moving=False):
         """Only a key that a ring change has already moved away from s0 may be changed."""
         done = [key for key in self.set
                 if not self.fails(b"set %s 0 0 1\r\n8" % key, "SET", key, 8)]
         done += [key for key in self.deleted if not self.fails(b"delete " + key, "DEL", key)]
+        assert are_keys_moving or not done
         wait_for(lambda: not self.keys_at(0, done), 2, f"the end of the move of {done}")
         self.set, self.deleted = ([key for key in keys if key not in done]
                                   for keys in (self.set, self.deleted))
@@ -408,7 +409,7 @@ def test_a_change_that_is_aborted(world, plane, protocol):
     fleet.cut()
     fleet.change_ring([1, 2], keys_per_s=1)
     fleet.wait_phase("dual")
-    fleet.fail_changes()
+    fleet.fail_changes(are_keys_moving=True)
     fleet.plane.set_spec(fleet.spec)
     fleet.wait_ring("s0", "s1", "s2")
     fleet.wait_verdict()
