@@ -9,12 +9,6 @@
 
 enum { FILL_PERCENT = 95 };
 
-static uint64_t number_of(struct slice info, const char *name)
-{
-	uint64_t number;
-	return slice_number(redis_info_field(info, slice_of(name)), &number) ? number : 0;
-}
-
 static uint64_t less(uint64_t bytes, uint64_t part)
 {
 	return bytes > part ? bytes - part : 0;
@@ -23,7 +17,7 @@ static uint64_t less(uint64_t bytes, uint64_t part)
 static void read_load(struct redis_memory *m, struct slice info)
 {
 	char user[24], system[24];
-	m->commands_per_s = number_of(info, "instantaneous_ops_per_sec");
+	m->commands_per_s = redis_info_number(info, "instantaneous_ops_per_sec");
 	if (!redis_info_copy(info, "used_cpu_user", user, sizeof(user)) ||
 	    !redis_info_copy(info, "used_cpu_sys", system, sizeof(system)))
 		return;
@@ -40,16 +34,16 @@ void redis_memory_read(struct redis_memory *m, struct slice reply)
 {
 	struct slice info = resp_text(reply);
 	read_load(m, info);
-	m->used_bytes =
-	    less(number_of(info, "used_memory"), number_of(info, "mem_not_counted_for_evict"));
+	m->used_bytes = less(redis_info_number(info, "used_memory"),
+			     redis_info_number(info, "mem_not_counted_for_evict"));
 	m->is_known = m->used_bytes > 0;
-	m->limit_bytes = number_of(info, "maxmemory");
+	m->limit_bytes = redis_info_number(info, "maxmemory");
 	const struct slice policy = redis_info_field(info, SLICE("maxmemory_policy"));
 	m->evicts = policy.n > 0 && !slice_eq(policy, SLICE("noeviction"));
 	redis_info_copy(info, "run_id", m->run_id, sizeof(m->run_id));
-	const uint64_t own_bytes = number_of(info, "used_memory_startup") +
-				   number_of(info, "mem_clients_normal") +
-				   number_of(info, "mem_replication_backlog");
+	const uint64_t own_bytes = redis_info_number(info, "used_memory_startup") +
+				   redis_info_number(info, "mem_clients_normal") +
+				   redis_info_number(info, "mem_replication_backlog");
 	double all_keys = 0, expiring_keys = 0;
 	m->keys = 0;
 	for (struct info_database db; redis_info_next_database(&info, &db);) {

@@ -122,7 +122,7 @@ static void describe_source(struct arena *a, struct download *d, struct saved_sh
 	    a, "%s %s", valkey.n > 0 ? "Valkey" : "Redis",
 	    printable_text(a,
 			   valkey.n > 0 ? valkey : redis_info_field(info, SLICE("redis_version"))));
-	out->data_bytes = (int64_t)info_number(info, "used_memory_dataset");
+	out->data_bytes = (int64_t)redis_info_number(info, "used_memory_dataset");
 	for (struct info_database db; redis_info_next_database(&info, &db);)
 		*array_add(a, &out->databases) =
 		    (struct saved_database){ (int64_t)db.number, (int64_t)db.keys };

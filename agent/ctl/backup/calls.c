@@ -101,12 +101,6 @@ struct slice call_info(struct store_link *l)
 	return resp_text(call_command(l, SLICE("INFO")));
 }
 
-uint64_t info_number(struct slice info, const char *name)
-{
-	uint64_t number = 0;
-	return slice_number(redis_info_field(info, slice_of(name)), &number) ? number : 0;
-}
-
 struct texts call_modules(struct store_link *l)
 {
 	struct arena *a = &calls_of(l)->arena;

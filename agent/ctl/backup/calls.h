@@ -42,8 +42,6 @@ struct slice call_words(struct store_link *l, const struct slice *words, size_t 
 void call_select(struct store_link *l, uint64_t database);
 /* The text of INFO with its default sections. */
 struct slice call_info(struct store_link *l);
-/* 0 if INFO has no such number. */
-uint64_t info_number(struct slice info, const char *name);
 /* The names in a reply to MODULE LIST. None if the server refuses that command. */
 struct texts call_modules(struct store_link *l);
 

@@ -30,7 +30,7 @@ struct target target_open(struct calls *calls, struct ctl *c, const struct pool_
 			.link = link,
 			.has_replicas = shard != NULL,
 			.is_protected = shard != NULL && shard->is_protected,
-			.evicted_keys = info_number(call_info(link), "evicted_keys"),
+			.evicted_keys = redis_info_number(call_info(link), "evicted_keys"),
 		};
 	}
 	return t;
@@ -116,8 +116,8 @@ void target_check_memory(struct target *t, double bytes)
 	double *shares = ring_shares(t->ring, t->pool->server_count);
 	array_each (s, t->servers) {
 		const struct slice info = call_info(s->link);
-		const double limit = (double)info_number(info, "maxmemory");
-		const double used = (double)info_number(info, "used_memory");
+		const double limit = (double)redis_info_number(info, "maxmemory");
+		const double used = (double)redis_info_number(info, "used_memory");
 		const double needed = bytes * shares[s - t->servers.items] / 100;
 		if (limit > 0 && used + needed > limit)
 			links_fail(s->link->set,
@@ -225,7 +225,7 @@ void target_await_replicas(struct target *t)
 static struct slice await_snapshot(struct store_link *l)
 {
 	struct slice info = call_info(l);
-	for (; info_number(info, "rdb_bgsave_in_progress") != 0; info = call_info(l))
+	for (; redis_info_number(info, "rdb_bgsave_in_progress") != 0; info = call_info(l))
 		clock_sleep_us(SNAPSHOT_POLL_US);
 	return info;
 }
@@ -237,7 +237,7 @@ static void save_snapshot(struct store_link *l)
 	const struct slice points = try_command(l, SLICE("CONFIG"), SLICE("GET"), SLICE("save"));
 	const bool never_saves =
 	    !resp_is_error(points) && resp_text(resp_element(points, 1)).n == 0;
-	if (never_saves || info_number(await_snapshot(l), "aof_enabled") != 0) return;
+	if (never_saves || redis_info_number(await_snapshot(l), "aof_enabled") != 0) return;
 	const struct slice reply = try_command(l, SLICE("BGSAVE"));
 	if (redis_refuses_command(reply))
 		out_note(
@@ -258,7 +258,7 @@ void target_finish(struct target *t)
 		/* A failover prefers the replica with the highest counter. */
 		if (s->has_replicas)
 			call_command(s->link, SLICE("INCR"), SLICE(REDIS_PROGRESS_KEY));
-		if (info_number(call_info(s->link), "evicted_keys") > s->evicted_keys)
+		if (redis_info_number(call_info(s->link), "evicted_keys") > s->evicted_keys)
 			links_fail(s->link->set, "%s has evicted keys; give it more memory",
 				   s->link->name);
 		if (!s->is_protected) save_snapshot(s->link);

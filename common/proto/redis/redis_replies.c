@@ -119,6 +119,12 @@ struct slice redis_info_field(struct slice info, struct slice name)
 	return take_line(&rest);
 }
 
+uint64_t redis_info_number(struct slice info, const char *name)
+{
+	uint64_t number = 0;
+	return slice_number(redis_info_field(info, slice_of(name)), &number) ? number : 0;
+}
+
 bool redis_info_is(struct slice info, const char *name, const char *value)
 {
 	const struct slice found = redis_info_field(info, slice_of(name));

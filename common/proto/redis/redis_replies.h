@@ -37,6 +37,8 @@ struct slice redis_info_section(struct slice info, const char *title);
 bool redis_info_next(struct slice *rest, struct info_line *out);
 /* The value of the first line with this name. */
 struct slice redis_info_field(struct slice info, struct slice name);
+/* The number in the line `name`. 0: there is no such line, or it has no unsigned number. */
+uint64_t redis_info_number(struct slice info, const char *name);
 /* True if the line `name` has exactly this value. */
 bool redis_info_is(struct slice info, const char *name, const char *value);
 /* Copy the value as a C string, cut to `size` - 1 bytes. False: there is no such line. */

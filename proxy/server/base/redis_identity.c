@@ -33,22 +33,15 @@ bool redis_identity_has_lasted(const struct redis_identity *was, const struct re
 	       (now->history == was->history || now->former == was->history || now->has_no_former);
 }
 
-/* Returns 0 for the -1 that second_repl_offset has before a promotion. */
-static uint64_t field_number(struct slice info, struct slice name)
-{
-	uint64_t number = 0;
-	return slice_number(redis_info_field(info, name), &number) ? number : 0;
-}
-
 struct redis_offset redis_offset_of(struct slice info)
 {
 	return (struct redis_offset){ .history = field_hash(info, SLICE("master_replid")),
-				      .bytes = field_number(info, SLICE("master_repl_offset")) };
+				      .bytes = redis_info_number(info, "master_repl_offset") };
 }
 
 /* second_repl_offset is the first byte that the process has not got under master_replid2. */
 bool redis_was_promoted_after(struct slice info, struct redis_offset offset)
 {
 	return offset.bytes != 0 && field_hash(info, SLICE("master_replid2")) == offset.history &&
-	       field_number(info, SLICE("second_repl_offset")) > offset.bytes;
+	       redis_info_number(info, "second_repl_offset") > offset.bytes;
 }

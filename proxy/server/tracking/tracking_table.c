@@ -40,18 +40,13 @@ static void pause_cache(struct tracking_table *t, const char *why)
 
 /* --- the table's size ---------------------------------------------------------------------- */
 
-static uint64_t number_of(struct slice info, const char *name)
-{
-	uint64_t number = 0;
-	return slice_number(redis_info_field(info, slice_of(name)), &number) ? number : 0;
-}
-
 static uint64_t free_bytes(struct slice info)
 {
-	const uint64_t used = number_of(info, "used_memory"), most = number_of(info, "maxmemory");
+	const uint64_t used = redis_info_number(info, "used_memory"),
+		       most = redis_info_number(info, "maxmemory");
 	const uint64_t allowed = FREE_BYTES + (most > used ? most : used) / MEMORY_SHARE;
-	const uint64_t taken = KEY_BYTES * number_of(info, "tracking_total_keys") +
-			       ID_BYTES * number_of(info, "tracking_total_items");
+	const uint64_t taken = KEY_BYTES * redis_info_number(info, "tracking_total_keys") +
+			       ID_BYTES * redis_info_number(info, "tracking_total_items");
 	return allowed > taken ? allowed - taken : 0;
 }
 

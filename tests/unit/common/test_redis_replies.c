@@ -23,6 +23,9 @@ START_TEST(a_field_is_found_by_its_whole_name)
 	ck_assert(redis_info_is(SLICE(INFO), "config_file", ""));
 	ck_assert(!redis_info_is(SLICE(INFO), "run_id", "ab"));
 	ck_assert(!redis_info_is(SLICE(INFO), "run", ""));
+	ck_assert_uint_eq(redis_info_number(SLICE(INFO), "slave_priority"), 100);
+	ck_assert_uint_eq(redis_info_number(SLICE(INFO), "slave"), 0);
+	ck_assert_uint_eq(redis_info_number(SLICE("offset:-1"), "offset"), 0);
 	ck_assert_ptr_null(redis_info_field((struct slice){ 0 }, SLICE("role")).p);
 }
 END_TEST
