@@ -672,6 +672,24 @@ START_TEST(no_write_is_sent_until_a_silent_replica_is_given_up)
 }
 END_TEST
 
+START_TEST(a_silent_primary_gets_one_ping)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	scratch_clear(&instances[0].own_log);
+	instances[0].overrides[0][0] = "PING";
+	instances[0].overrides[0][1] = ""; /* no reply yet */
+	sim_send(c, "LLEN a\r\n");
+	pass_ms(300);
+	replies(0, ":0\r\n");
+	pass_ms(1000);
+	sim_expect(c, ":0\r\n");
+	instances[0].overrides[0][0] = NULL;
+	pass_ms(1000);
+	answered_own(0, "PING|");
+	stop();
+}
+END_TEST
+
 /* _i 1: the connection is new, and its greeting gets no answer. */
 START_TEST(no_write_is_sent_to_a_silent_primary)
 {
@@ -1027,6 +1045,7 @@ int main(void)
 	tcase_add_test(t, reads_pass_the_wait_of_another_client);
 	tcase_add_test(t, a_confirmed_read_does_not_pass_a_wait);
 	tcase_add_test(t, no_write_is_sent_until_a_silent_replica_is_given_up);
+	tcase_add_test(t, a_silent_primary_gets_one_ping);
 	tcase_add_loop_test(t, no_write_is_sent_to_a_silent_primary, 0, 2);
 	tcase_add_loop_test(t, a_read_that_may_run_long_does_not_follow_a_silent_primary, 0,
 			    sizeof(silent_reads) / sizeof(silent_reads[0]));

@@ -22,6 +22,19 @@ struct request *conn_queue_own(struct conn *c, const struct op_info *info, struc
 	return req;
 }
 
+static void on_nudge_answer(struct frame *f, struct request *req, const struct answer *)
+{
+	request_drop(f->owner, req);
+}
+
+void conn_nudge(struct conn *c, const struct request *awaited)
+{
+	/* Otherwise a distant server would get one PING after the other. */
+	if (awaited->bottom.reply == on_nudge_answer) return;
+	const struct frame bottom = { .reply = on_nudge_answer, .owner = c->core };
+	conn_queue_own(c, &resp_command_at(RESP_PING)->op, bottom, SLICE(RESP_REQUEST_PING), 0);
+}
+
 bool conn_needs_script_for_own_keys(const struct conn *c)
 {
 	return c->redis.database != 0;

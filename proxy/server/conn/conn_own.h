@@ -18,6 +18,10 @@
  * timeout applies. */
 struct request *conn_queue_own(struct conn *c, const struct op_info *info, struct frame bottom,
 			       struct slice head, uint64_t deadline_us);
+/* Call it if the server is slow to answer `awaited`. Queues a PING, and ignores its reply. After
+ * WAIT or CLIENT PAUSE has blocked a connection, Valkey 9.0 and 9.1.0 stop at a command that they
+ * had read in part, until more bytes arrive. */
+void conn_nudge(struct conn *c, const struct request *awaited);
 /* Make the connection read the label periodically. Call it if the coordinator cannot close this
  * connection with CLIENT KILL. Other connections need not poll. After the coordinator has changed
  * the label, it closes them, and the connections that replace them read the label in their

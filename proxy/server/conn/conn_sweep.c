@@ -5,6 +5,7 @@
 #include "proxy/server/conn/conn.h"
 #include "proxy/server/conn/conn_expiry.h"
 #include "proxy/server/conn/conn_gutter.h"
+#include "proxy/server/conn/conn_own.h"
 #include "proxy/server/conn/conn_progress.h"
 #include "proxy/server/conn/conn_socket.h"
 #include "proxy/server/conn/handshake.h"
@@ -67,6 +68,7 @@ static void conn_check_responsive(struct conn *c, uint64_t now_us)
 	const uint64_t since_us = req->start_us > c->read_us ? req->start_us : c->read_us;
 	if (now_us < since_us + RETRY_SILENCE_US) return;
 	c->is_responsive = false;
+	if (c->confirm != NULL) conn_nudge(c, req);
 	conn_on_trouble(c);
 }
 
