@@ -6,7 +6,7 @@ import pytest
 
 from harness.env import patience, scaled
 from harness.faults import netns
-from harness.pools.promotions import OK, Fleet, full_copies
+from harness.pools.promotions import OK, OLD_REDIS, Fleet, full_copies
 from harness.processes.agent import Plane
 from harness.processes.zookeeper import Ensemble
 
@@ -28,7 +28,8 @@ def seconds_until_promoted(fleet, old):
 @pytest.mark.parametrize("seconds, busy_after_ms, copies", [
     (1.5, 5000, 2), pytest.param(2, 300, 2, marks=slow), pytest.param(12, 60000, 3, marks=slow)])
 def test_a_slow_script_has_its_effect(world, plane, seconds, busy_after_ms, copies):
-    fleet = Fleet(world, plane, copies=copies, health=OFTEN, timeout_ms=30000).start()
+    fleet = Fleet(world, plane, copies=copies, program=OLD_REDIS, health=OFTEN,
+                  timeout_ms=30000).start()
     primary, term = fleet.primary(), fleet.record()["term"]
     assert primary.call("CONFIG", "SET", "lua-time-limit", busy_after_ms) == OK
     with fleet.proxy.raw(timeout=patience(60)) as c:

@@ -7,7 +7,7 @@ import pytest
 
 from harness.env import patience, wait_for
 from harness.faults import netns
-from harness.pools.promotions import Fleet
+from harness.pools.promotions import OLD_REDIS, Fleet
 from harness.processes.agent import Plane
 from harness.processes.zookeeper import Ensemble
 
@@ -121,7 +121,7 @@ def test_an_election_among_the_zookeepers_does_no_harm(world, moves_keys):
 @slow
 def test_a_slow_command_during_an_election_has_its_effect(world, plane):
     """The nannies have voted against the primary when the successor first asks it."""
-    fleet = start(world, plane)
+    fleet = start(world, plane, program=OLD_REDIS)
     old = fleet.agents[0]
     assert fleet.primary().call("CONFIG", "SET", "lua-time-limit", 60000) == b"+OK\r\n"
     old.pause()

@@ -7,7 +7,8 @@ import pytest
 
 from harness.clients.wire import decode
 from harness.env import patience, wait_for
-from harness.pools.promotions import OK, AnyRedis, Fleet, fleet_of, full_copies, info, keys, users
+from harness.pools.promotions import (OK, OLD_REDIS, AnyRedis, Fleet, fleet_of, full_copies, info,
+                                      keys, users)
 from harness.processes.servers import Redis
 from failure_table.copies import Network
 
@@ -82,7 +83,7 @@ def test_such_a_replica_also_follows_after_its_restart(world, plane):
 @slow
 @pytest.mark.skipif(not os.environ.get("REDIS_NEW"), reason="REDIS_NEW names no server")
 def test_an_old_primary_follows_its_upgraded_successor(world, plane):
-    fleet = Fleet(world, plane)
+    fleet = Fleet(world, plane, program=OLD_REDIS)
     old = fleet.copies["s0"][0]
     fleet.copies["s0"][1] = world.add(AnyRedis(world.dir, "new", os.environ["REDIS_NEW"])).launch()
     fleet.start()

@@ -8,7 +8,7 @@ import pytest
 
 from harness.clients.wire import decode
 from harness.env import patience, wait_for
-from harness.pools.promotions import OK, FiledRedis, fleet_of, info, keys, users
+from harness.pools.promotions import OK, OLD_REDIS, FiledRedis, fleet_of, info, keys, users
 from harness.processes.pairs import PROGRAMS, AnyRedis
 from harness.processes.servers import Redis
 
@@ -170,7 +170,7 @@ def test_a_replica_that_ends_its_load_confirms_nothing_until_it_is_let_go(world,
 @pytest.mark.parametrize("spares", [1, 2])
 def test_an_upgrade_loses_nothing(world, plane, program, spares):
     """With two new copies the server needs no moment without a replica."""
-    fleet = fleet_of(world, plane, write_copies_min=spares).write()
+    fleet = fleet_of(world, plane, program=OLD_REDIS, write_copies_min=spares).write()
     olds = list(fleet.copies["s0"])
     news = [world.add(AnyRedis(world.dir, world.name("redis"), program)).launch()
             for _ in range(spares)]

@@ -16,6 +16,9 @@ from ..processes.pairs import PROGRAMS, AnyRedis
 from ..processes.servers import start_all
 
 OK = b"+OK\r\n"
+# For tests that need Debian's Redis 7.0 whatever SERVERS says. In newer ones, TIME stands still
+# during a script.
+OLD_REDIS = "redis-server"
 QUICK = {"interval_ms": int(scaled(300)), "timeout_ms": int(scaled(300)), "fall": 3, "rise": 2}
 
 
@@ -103,15 +106,15 @@ class CountingWriter(threading.Thread):
 class Fleet:
     """`servers` servers s0, s1 ... with `copies` processes each, in the racks a, b, c ..."""
 
-    def __init__(self, world, plane, servers=1, copies=2, **options):
-        self.world, self.plane = world, plane
+    def __init__(self, world, plane, servers=1, copies=2, program=PROGRAMS[0], **options):
+        self.world, self.plane, self.program = world, plane, program
         self.options = {"mode": "storage", "transition": "two_ring", "health": QUICK, **options}
         made = start_all([self.unstarted_redis() for _ in range(servers * copies)])
         self.copies = {f"s{i}": made[i * copies:(i + 1) * copies] for i in range(servers)}
         self.agents, self.proxy, self.writers = [], None, {}
 
     def unstarted_redis(self):
-        return self.world.add(AnyRedis(self.world.dir, self.world.name("redis"), PROGRAMS[0]))
+        return self.world.add(AnyRedis(self.world.dir, self.world.name("redis"), self.program))
 
     def entry(self, name):
         host, *others = self.copies[name]
@@ -254,11 +257,11 @@ class FiledRedis(AnyRedis):
         return [program, self.file]
 
 
-def fleet_of(world, plane, kind=AnyRedis, program=PROGRAMS[0], **options):
+def fleet_of(world, plane, kind=AnyRedis, **options):
     """A started fleet whose copies are of this class."""
     class Chosen(Fleet):
         def unstarted_redis(self):
-            return world.add(kind(world.dir, world.name("redis"), program))
+            return world.add(kind(world.dir, world.name("redis"), self.program))
     return Chosen(world, plane, **options).start()
 
 
