@@ -144,6 +144,7 @@ def delete_own_keys(copy):
 def evict_own_keys(copy):
     """Redis evicts our keys and a part of some ballast, since no key of a client is as old."""
     server = copy.redis()
+    copy.has_evicted = True
     server.eval(ADD_BALLAST, 0, 100_000)
     limit = server.info("memory")["used_memory"] - BALLAST_KEYS * BALLAST_KEY_BYTES // 2
     limit -= server.info("memory")["mem_not_counted_for_evict"]

@@ -4,6 +4,7 @@ import json
 import re
 import time
 
+import copy_states
 import redis
 import yaml
 from clients import KEYS
@@ -100,6 +101,15 @@ def help_after_backup(operator):
             yield from operator.ctl("promote", "--lose-writes", STORE, server["server"])
 
 
+def help_after_eviction(system, why):
+    """A primary may evict between the coordinator's last poll and its demotion. The coordinator
+    then cannot tell that from a replica's eviction, and asks for CONFIG RESETSTAT."""
+    for box in system.boxes[STORE]:
+        for copy in getattr(box, "copies", []):
+            if copy.has_evicted and f"{copy.address}: it has evicted keys" in why:
+                yield from copy_states.command(copy, "CONFIG", "RESETSTAT")
+
+
 def come_to_rest(system, operator, seconds):
     """See to each pool until it is at rest, and has been for LOOKS. Returns what still is not, by pool."""
     end, calm = time.monotonic() + seconds, 0
@@ -113,6 +123,7 @@ def come_to_rest(system, operator, seconds):
             return left
         if STORE in left:
             yield from help_after_backup(operator)
+            yield from help_after_eviction(system, left[STORE])
         for pool in left:
             if statuses[pool]:
                 yield from help_pool(system, operator, pool, statuses[pool])

@@ -55,7 +55,7 @@ class Box:
     it is in the kernel's cache of its append-only file."""
 
     def __init__(self, kind, number, folder, log, port=None, evicts=False):
-        self.evicts = evicts
+        self.evicts, self.has_evicted = evicts, False
         self.kind, self.number, self.folder = kind, number, folder
         self.ip, self.port = box_ip(number), port or PORTS[kind]
         self.address = f"{self.ip}:{self.port}"       # as pools have it: by way of the relay
