@@ -101,12 +101,16 @@ def help_after_backup(operator):
             yield from operator.ctl("promote", "--lose-writes", STORE, server["server"])
 
 
-def help_after_eviction(system, why):
+def help_after_eviction(system, operator):
     """A primary may evict between the coordinator's last poll and its demotion. The coordinator
     then cannot tell that from a replica's eviction, and asks for CONFIG RESETSTAT."""
+    shown = yield from operator.ask_json("servers", STORE)
+    problems = {copy["address"]: copy["problem"] or ""
+                for server in (shown[0]["servers"] if shown else [])
+                for copy in server.get("copies") or []}
     for box in system.boxes[STORE]:
         for copy in getattr(box, "copies", []):
-            if copy.has_evicted and f"{copy.address}: it has evicted keys" in why:
+            if copy.has_evicted and "it has evicted keys" in problems.get(copy.address, ""):
                 yield from copy_states.command(copy, "CONFIG", "RESETSTAT")
 
 
@@ -123,7 +127,7 @@ def come_to_rest(system, operator, seconds):
             return left
         if STORE in left:
             yield from help_after_backup(operator)
-            yield from help_after_eviction(system, left[STORE])
+            yield from help_after_eviction(system, operator)
         for pool in left:
             if statuses[pool]:
                 yield from help_pool(system, operator, pool, statuses[pool])
