@@ -88,6 +88,7 @@ def test_notes_that_wait_leave_the_writes_of_other_hosts_alone(world, protocol):
 @pytest.mark.parametrize("returns", ["during", "after"])
 def test_a_change_that_is_aborted(world, protocol, returns):
     fleet = Fleet(world, protocol, keys_per_s=5)
+    fleet.other.set_all([b"more%d" % i for i in range(2000)], b"v")  # so the change goes on
     fleet.expand()
     fleet.pool.wait_phase("dual")
     fleet.other.values(fleet.changed)  # that brings old values to the new server
