@@ -97,7 +97,7 @@ def help_after_backup(operator):
     """If the tree has missed a promotion and that primary has restarted, an operator must choose."""
     shown = yield from operator.ask_json("servers", STORE)
     for server in shown[0]["servers"] if shown else []:
-        if "from a backup; all instances answer" in (server.get("why") or ""):
+        if "from a backup; all instances answer" in (server.get("why_unprotected") or ""):
             yield from operator.ctl("promote", "--lose-writes", STORE, server["server"])
 
 
