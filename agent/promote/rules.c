@@ -171,7 +171,9 @@ static bool is_cut_off(const struct server_case *c)
 	 * replicas may lag only because they are now running the same slow command. */
 	if (c->memory.silent_us != 0 && c->now_us < c->memory.silent_us + 3 * case_stale_us(c))
 		return false;
-	return failover_is_possible(c) || (c->has_wish && c->wish.lose_writes);
+	/* A granted wish may have chosen this very primary, which must now get to take over. */
+	return failover_is_possible(c) ||
+	       (c->has_wish && c->wish.lose_writes && !c->is_wish_granted);
 }
 
 /* Returns what is wrong with the primary, or NULL if it has not failed. */

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from harness.env import LONG, patience, scaled, wait_for
-from harness.pools.promotions import OK, Fleet, info, label, users
+from harness.pools.promotions import OK, Fleet, info, keys, label, users
 
 slow = pytest.mark.slow
 
@@ -340,3 +340,20 @@ def test_the_coordinators_host_dies_with_the_primary(world, plane):
     fleet.wait_promoted(old, seconds=40)
     fleet.check()
     print(f"writes paused for {fleet.writers['s0'].longest_pause(began):.1f} s")
+
+
+@pytest.mark.short_timeouts
+def test_an_operator_may_choose_the_primary_that_the_nannies_have_voted_against(world, plane):
+    """They do so because it has become a replica. Their votes must not start the promotion anew."""
+    fleet = Fleet(world, plane).start(nanny=True)
+    primary, (replica,) = fleet.primary(), fleet.replicas()
+    fleet.put(0, 100)
+    replica.kill()
+    wait_for(lambda: fleet.record()["alone"], 30, "the primary to go on alone")
+    assert primary.call("REPLICAOF", "127.0.0.1", 1) == OK
+    wait_for(lambda: plane.read(f"pools/p/votes/s0/{fleet.agents[0].id}"), 30, "a vote")
+    time.sleep(scaled(4))  # votes do not count against a primary that is new
+    assert fleet.promote(lose_writes=True)["outcome"] == "done"
+    fleet.put(100, 200)
+    assert keys(primary) == 200
+    assert fleet.agents[0].log().count("an operator accepts that writes may be lost") == 1
