@@ -85,6 +85,16 @@ static bool is_unlabelled_ancestor(const struct server_case *c, const struct ins
 		(instance->is_listed && v->has_progress_key));
 }
 
+/* True if the data of an unlabelled ancestor may be from before a gap. It is not if the primary was
+ * promoted after the last gap, and has gone on from the ancestor's replication id. */
+static bool may_predate_gap(const struct primary_record *r, const struct replica_view *primary,
+			    const struct replica_view *ancestor)
+{
+	return r->gap_count > 0 && replica_view_has_data(ancestor) &&
+	       (r->primary_since <= r->gaps[r->gap_count - 1].until_term ||
+		strcmp(ancestor->role.history, primary->history_before) != 0);
+}
+
 bool admission_may_join(const struct server_case *c, const struct instance *primary,
 			const struct instance *instance, char why[REPORT_WHY_SIZE])
 {
@@ -98,9 +108,8 @@ bool admission_may_join(const struct server_case *c, const struct instance *prim
 	 * at risk. And `instance` must join, so that it can be promoted. */
 	const bool leads = !c->has_record || instance_is(primary, c->record.primary.process);
 	const bool is_ancestor = is_unlabelled_ancestor(c, primary, instance);
-	const bool may_be_in_gap =
-	    progress_is_in_gap(c, instance) ||
-	    (is_ancestor && c->record.gap_count > 0 && replica_view_has_data(v));
+	const bool may_be_in_gap = progress_is_in_gap(c, instance) ||
+				   (is_ancestor && may_predate_gap(&c->record, &primary->view, v));
 	if (leads && (may_be_in_gap || is_ahead(c, primary, instance))) {
 		SAY(why,
 		    "%.200s may hold acknowledged writes that the primary is missing, and as a "

@@ -4,7 +4,7 @@ import pytest
 
 from harness.clients.wire import decode
 from harness.env import patience, scaled, wait_for
-from harness.pools.promotions import OK, Fleet, info, label
+from harness.pools.promotions import OK, Fleet, info, keys, label
 
 SCRIPTS = {
     "FLUSHDB": "redis.call('FLUSHDB') return 1",
@@ -12,10 +12,15 @@ SCRIPTS = {
 }
 
 
-def start(world, plane, **options):
+def start(world, plane, had_power_cut=False, **options):
     """The only agent is stopped, so nobody restores the keys."""
     fleet = Fleet(world, plane, timeout_ms=int(scaled(20000)), **options).start()
     fleet.put(0, 10)
+    if had_power_cut:
+        assert fleet.primary().call("SAVE") == OK
+        fleet.cut_power(*fleet.copies["s0"])
+        fleet.wait_whole()
+        assert fleet.record()["gaps"]
     wait_for(lambda: fleet.record().get("replid") == info(fleet.primary())["master_replid"],
              patience(20), "the replication id")
     fleet.agents[0].kill()
@@ -29,11 +34,12 @@ def wipe(fleet, c, script="FLUSHDB"):
 
 
 def check_successor(fleet, c, old):
+    intact_since = fleet.record()["intact_since"]
     fleet.agents[0].launch()
     fleet.wait_promoted(old)
     assert decode(c.resp("MGET", "k1", "after")) == [None, b"1"]
     assert c.resp("INCR", "after") == b":2\r\n"
-    assert fleet.record()["intact_since"] == 0
+    assert fleet.record()["intact_since"] == intact_since
 
 
 @pytest.mark.parametrize("script", SCRIPTS)
@@ -88,14 +94,43 @@ def test_a_primary_that_restarts_from_an_old_snapshot_does_not_win(world, plane)
     fleet.wait_whole()
 
 
-def test_a_former_primary_without_a_label_becomes_a_replica(world, plane):
-    fleet, c = start(world, plane)
+@pytest.mark.parametrize("had_power_cut", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_a_former_primary_without_a_label_becomes_a_replica(world, plane, had_power_cut):
+    fleet, c = start(world, plane, had_power_cut)
     old = fleet.primary()
     wipe(fleet, c)
     old.pause()
     check_successor(fleet, c, old)
     old.resume()
     fleet.wait_whole()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_late_files_without_a_label_are_not_overwritten(world, plane, is_replaced):
+    """After a power cut the pool goes on from an older snapshot. `is_replaced`: the primary of
+    that time has a successor when the files turn up."""
+    fleet, c = start(world, plane, copies=3)
+    old, replicas = fleet.primary(), fleet.replicas()
+    for replica in replicas:
+        wait_for(lambda r=replica: keys(r) == 10, patience(20), "the keys")
+        assert replica.call("SAVE") == OK
+    wipe(fleet, c)
+    assert old.call("SAVE") == OK
+    snapshot, hidden = world.dir / f"{old.name}.rdb", world.dir / "hidden"
+    snapshot.rename(hidden)
+    fleet.cut_power(old, *replicas)
+    fleet.wait_whole()
+    if is_replaced:
+        first = fleet.primary()
+        assert fleet.promote(next(r for r in replicas if r is not first))["outcome"] == "done"
+    old.kill()
+    hidden.rename(snapshot)
+    old.argv += ["--replicaof", "127.0.0.1", 0]  # so it keeps the snapshot's replication id
+    old.restart()
+    assert is_replaced or info(old)["master_replid"] == info(fleet.primary())["master_replid2"]
+    fleet.wait_problem(old, "may hold acknowledged writes that the primary is missing")
+    assert decode(old.call("GET", "after")) == b"1"
 
 
 def test_a_planned_promotion_and_a_ring_change_follow(world, plane):
