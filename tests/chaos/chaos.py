@@ -49,6 +49,7 @@ class Chaos:
         self.losses = Losses(arguments.slow)
         shifted = None if arguments.replicas else self._box_with_wrong_clock()
         self.write_copies_min = 1 + arguments.seed % 2  # with --replicas
+        self.power_cuts = []  # (began, ended) of the kills, if the primary loses its newest writes
         self.system = System(folder, arguments.build, tools / "chaos/relay",
                              old_build=os.environ.get("OLD_BUILD"), shifted_box=shifted,
                              replicas=arguments.replicas, caching=arguments.caching,

@@ -1,5 +1,7 @@
 """Clients that use the store as job queues do: scripts, blocking pops, and streams with groups."""
 
+import time
+
 from feature_client import MARK, FeatureClient, Refused, Tokens, Unknown
 
 
@@ -82,12 +84,17 @@ class Popper(FeatureClient):
     queues = [MARK + b"queue%d" % i for i in range(6)]
 
     def prepare(self):
-        self.popped = []
+        self.popped = []  # (queue, element, when)
+        self.pops = []  # (queues, began, ended)
 
     def step(self):
-        got = self.ask("BRPOP", *self.random.sample(self.queues, 3), "0.5")
+        queues, began = self.random.sample(self.queues, 3), time.monotonic()
+        try:
+            got = self.ask("BRPOP", *queues, "0.5")
+        finally:
+            self.pops.append((queues, began, time.monotonic()))
         if got:
-            self.popped.append((got[0], int(got[1])))
+            self.popped.append((got[0], int(got[1]), time.monotonic()))
 
     def finish(self):
         """Pusher judges."""
@@ -99,24 +106,38 @@ class OtherPopper(Popper):
 
 class Pusher(FeatureClient):
     """Fills the queues of the poppers. Each element is popped once or is still there. Only a pop
-    with an unknown outcome may lose one."""
+    with an unknown outcome may lose one, and only a pop that a power cut undoes may repeat one."""
 
     rule = "POP"
 
     def __init__(self, run, random, poppers):
         super().__init__(run, random)
-        self.poppers = poppers
+        self.poppers, self.power_cuts = poppers, run.power_cuts
         self.pushed = {queue: Tokens() for queue in Popper.queues}
 
     def step(self):
         queue, token = self.random.choice(Popper.queues), next(self.numbers)
         self.pushed[queue].add(token, lambda: self.ask("LPUSH", queue, token))
 
+    def _undone_pops(self, queue, found):
+        """Yields each element that was next in line for a pop when the power failed. The primary
+        may have answered that pop, and no disk has it. A plain server repeats that element too."""
+        for began, ended in self.power_cuts:
+            count = sum(queue in queues and since <= ended and began <= until
+                        for popper in self.poppers for queues, since, until in popper.pops)
+            earlier = {t for popper in self.poppers for q, t, when in popper.popped
+                       if q == queue and when < began}
+            yield from sorted(set(found) - earlier)[:count]
+
     def finish(self):
         lost = []
         for queue, tokens in self.pushed.items():
-            found = [t for popper in self.poppers for q, t in popper.popped if q == queue]
+            found = [t for popper in self.poppers for q, t, _ in popper.popped if q == queue]
             found += map(int, self.insist("LRANGE", queue, 0, -1))
+            for token in self._undone_pops(queue, found):
+                if found.count(token) > 1:
+                    self.note(f"a power cut has repeated {token} of {queue!r}")
+                    found.remove(token)
             lost += tokens.sure - set(found)
             tokens.sure &= set(found)
             self.wrong(queue, tokens.compare(found))

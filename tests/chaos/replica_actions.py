@@ -257,8 +257,10 @@ class ReplicaFaults(Faults):
                     self.run.write_copies_min < 2 and box.primary() is stale):
                 return
             self.say(f"power cut, {seconds} s: {stale.program.name} has an old snapshot")
+            is_primary, began = box.primary() is stale, time.monotonic()
             for copy in box.copies:
                 copy.program.kill()
+            self.run.power_cuts += [(began, time.monotonic())] * is_primary
             self.run.steps.start("coordinator", self.coordinator())
             yield seconds
             for copy in self.random.sample(box.copies, len(box.copies)):
