@@ -159,7 +159,9 @@ static bool is_stranded(const struct server_case *c, const struct instance *prim
 
 /* True if the replicas and the nannies cannot reach the primary, so that a failover should begin
  * although the coordinator still reaches the primary. If a failover could lose acknowledged writes,
- * the result is true only when an operator has asked for a promotion and accepts the loss. */
+ * the result is true only while an operator's request that accepts the loss has not been granted.
+ * The request may choose the present primary, and the votes against it would then repeat the
+ * promotion without end. */
 static bool is_cut_off(const struct server_case *c)
 {
 	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
@@ -171,7 +173,6 @@ static bool is_cut_off(const struct server_case *c)
 	 * replicas may lag only because they are now running the same slow command. */
 	if (c->memory.silent_us != 0 && c->now_us < c->memory.silent_us + 3 * case_stale_us(c))
 		return false;
-	/* A granted wish may have chosen this very primary, which must now get to take over. */
 	return failover_is_possible(c) ||
 	       (c->has_wish && c->wish.lose_writes && !c->is_wish_granted);
 }

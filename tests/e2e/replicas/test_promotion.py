@@ -343,17 +343,36 @@ def test_the_coordinators_host_dies_with_the_primary(world, plane):
 
 
 @pytest.mark.short_timeouts
-def test_an_operator_may_choose_the_primary_that_the_nannies_have_voted_against(world, plane):
-    """They do so because it has become a replica. Their votes must not start the promotion anew."""
+@pytest.mark.parametrize("event", ["none", "ring change", "new coordinator"])
+def test_an_operator_may_choose_the_primary_that_the_nannies_have_voted_against(world, plane, event):
+    """The nannies vote against a primary that has become a replica. When `--lose-writes` chooses
+    that instance, their votes still stand, and must not make the coordinator promote it again."""
     fleet = Fleet(world, plane).start(nanny=True)
     primary, (replica,) = fleet.primary(), fleet.replicas()
     fleet.put(0, 100)
+    if event == "ring change":
+        fleet.copies["s1"] = [fleet.unstarted_redis().launch() for _ in range(2)]
+        fleet.options["moving"] = {"keys_per_s": 1}
+        fleet.write_spec()
+        wait_for(lambda: (plane.state().get("transition") or {}).get("phase") == "dual",
+                 patience(30), "keys to move")
     replica.kill()
     wait_for(lambda: fleet.record()["alone"], 30, "the primary to go on alone")
     assert primary.call("REPLICAOF", "127.0.0.1", 1) == OK
     wait_for(lambda: plane.read(f"pools/p/votes/s0/{fleet.agents[0].id}"), 30, "a vote")
     time.sleep(scaled(4))  # votes do not count against a primary that is new
-    assert fleet.promote(lose_writes=True)["outcome"] == "done"
+    agent, said = fleet.agents[0], "an operator accepts that writes may be lost"
+    fleet.wish(lose_writes=True)
+    if event == "new coordinator":  # it may repeat the promotion once
+        wait_for(lambda: said in agent.log(), 30, "the promotion", every=0)
+        agent.kill()
+        agent.launch()
+    answer = fleet.outcome()
+    # A successor that finds the primary well takes the request for a planned promotion.
+    assert answer["outcome"] == "done" or (
+        event == "new coordinator" and "no replica is in sync" in answer["why"])
     fleet.put(100, 200)
-    assert keys(primary) == 200
-    assert fleet.agents[0].log().count("an operator accepts that writes may be lost") == 1
+    with fleet.proxy.raw() as c:
+        assert c.resp("EXISTS", *(f"k{i}" for i in range(200))) == b":200\r\n"
+    assert fleet.primary() is primary
+    assert agent.log().count(said) in ((1, 2) if event == "new coordinator" else (1,))
