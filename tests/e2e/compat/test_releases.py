@@ -119,8 +119,8 @@ def test_a_cluster_at_rest_opens(world, release):
 def test_a_transition_goes_on_to_its_end(world, release):
     site = restored(world, release, "moving")
     before = site.keys_at_new_servers()
-    # On a busy machine the stored probe timeout of 300 ms would eject a cache server.
-    site.agent.options["nanny"] = False
+    for pool in JOINING:  # on a busy machine the stored timeout of 300 ms would eject a server
+        site.ctl("pool", "set", pool, "health.interval_ms=10000", "health.timeout_ms=10000")
     site.agent.launch()
     site.proxy.launch()
     check_whole(site, {p: POOLS[p] + ([JOINING[p]] if p in JOINING else []) for p in POOLS})
