@@ -11,6 +11,7 @@ from clients import KEYS
 from feature_client import MARK as FEATURE_MARK
 from harness.checkers import oracle
 from harness.checkers.judge import Violation
+from replica_actions import servers_of
 from settings import CACHE, STORE
 
 AT_REST = ("ok", "undone", "rejected")
@@ -95,8 +96,7 @@ def help_pool(system, operator, pool, status):
 
 def help_after_backup(operator):
     """If the tree has missed a promotion and that primary has restarted, an operator must choose."""
-    shown = yield from operator.ask_json("servers", STORE)
-    for server in shown[0]["servers"] if shown else []:
+    for server in (yield from servers_of(operator)):
         if "from a backup; all instances answer" in (server.get("why_unprotected") or ""):
             yield from operator.ctl("promote", "--lose-writes", STORE, server["server"])
 
@@ -104,10 +104,9 @@ def help_after_backup(operator):
 def help_after_eviction(system, operator):
     """A primary may evict between the coordinator's last poll and its demotion. The coordinator
     then cannot tell that from a replica's eviction, and asks for CONFIG RESETSTAT."""
-    shown = yield from operator.ask_json("servers", STORE)
+    servers = yield from servers_of(operator)
     problems = {copy["address"]: copy["problem"] or ""
-                for server in (shown[0]["servers"] if shown else [])
-                for copy in server.get("copies") or []}
+                for server in servers for copy in server.get("copies") or []}
     for box in system.boxes[STORE]:
         for copy in getattr(box, "copies", []):
             if copy.has_evicted and "it has evicted keys" in problems.get(copy.address, ""):
