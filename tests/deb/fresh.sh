@@ -29,5 +29,6 @@ cd /root/twinring
 	deploy/install-packages.sh make
 	time make demo
 	time make check
+	time make check # again, to time it without the packages and the build
 } </dev/null
 INSIDE
