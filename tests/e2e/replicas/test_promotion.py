@@ -5,7 +5,7 @@ import time
 import pytest
 
 from harness.env import LONG, patience, scaled, wait_for
-from harness.pools.promotions import OK, Fleet, info, keys, label, users
+from harness.pools.promotions import OK, Fleet, info, label, users
 
 slow = pytest.mark.slow
 
@@ -344,7 +344,7 @@ def test_the_coordinators_host_dies_with_the_primary(world, plane):
 
 @pytest.mark.short_timeouts
 @pytest.mark.parametrize("event", ["none", "ring change", "new coordinator"])
-def test_an_operator_may_choose_the_primary_that_the_nannies_have_voted_against(world, plane, event):
+def test_an_operator_may_choose_the_primary_that_nannies_have_voted_against(world, plane, event):
     """The nannies vote against a primary that has become a replica. When `--lose-writes` chooses
     that instance, their votes still stand, and must not make the coordinator promote it again."""
     fleet = Fleet(world, plane).start(nanny=True)
