@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/proto/redis/resp_learnt.h"
 #include "proxy/redis/own_client.h"
 #include "proxy/redis/used_databases.h"
 
@@ -82,13 +83,13 @@ static bool may_use_channels(const struct session *s, const struct command *cmd)
 	return true;
 }
 
-/* Rules cannot name a module's command. A @dangerous one needs the right to a command of its kind,
- * so that `-@dangerous` forbids it. */
+/* As in Redis, rules mean a renamed command by its original name. */
 static bool may_run(const struct redis_user *u, const struct op_info *info)
 {
-	if (!redis_user_may_run(u, info->id)) return false;
-	return !(resp_command_of(info)->flags & RESP_DANGEROUS) ||
-	       redis_user_may_run(u, info->access == OP_READ ? RESP_KEYS : RESP_FLUSHDB);
+	const struct resp_command *row = resp_command_of(info);
+	if (row->rule != RULE_LEARNT) return redis_user_may_run(u, info->id);
+	if (learnt_original(row) != RESP_LEARNT) return redis_user_may_run(u, learnt_original(row));
+	return redis_user_may_run_learnt(u, learnt_categories(row));
 }
 
 static bool may_use_databases(const struct session *s, const struct command *cmd)

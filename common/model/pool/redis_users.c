@@ -13,7 +13,8 @@
 
 /* --- commands and their categories --------------------------------------------------------- */
 
-/* The same order as in Redis' ACL CAT. */
+/* The same order as in Redis' ACL CAT. Those after SCRIPTING belong to the modules of Redis and
+ * Valkey. A rule cannot name any other category, so that a misspelled one is noticed. */
 #define CATEGORIES(X)                 \
 	X(KEYSPACE, "keyspace")       \
 	X(READ, "read")               \
@@ -28,6 +29,7 @@
 	X(HYPERLOGLOG, "hyperloglog") \
 	X(GEO, "geo")                 \
 	X(STREAM, "stream")           \
+	X(PATHHASH, "pathhash")       \
 	X(PUBSUB, "pubsub")           \
 	X(ADMIN, "admin")             \
 	X(FAST, "fast")               \
@@ -36,7 +38,15 @@
 	X(DANGEROUS, "dangerous")     \
 	X(CONNECTION, "connection")   \
 	X(TRANSACTION, "transaction") \
-	X(SCRIPTING, "scripting")
+	X(SCRIPTING, "scripting")     \
+	X(JSON, "json")               \
+	X(SEARCH, "search")           \
+	X(TIMESERIES, "timeseries")   \
+	X(BLOOM, "bloom")             \
+	X(CUCKOO, "cuckoo")           \
+	X(CMS, "cms")                 \
+	X(TOPK, "topk")               \
+	X(TDIGEST, "tdigest")
 
 enum {
 #define X(id, name) NUMBER_##id,
@@ -49,7 +59,7 @@ enum category {
 #define X(id, name) CAT_##id = 1 << NUMBER_##id,
 	CATEGORIES(X)
 #undef X
-	    CAT_ALL = (1 << CATEGORY_COUNT) - 1,
+	    CAT_ALL = (1u << CATEGORY_COUNT) - 1,
 };
 
 static const char *const category_names[] = {
@@ -171,6 +181,15 @@ static uint32_t categories_of(int id)
 	return categories[id];
 }
 
+uint32_t redis_category_named(struct slice name)
+{
+	for (int i = 0; i < CATEGORY_COUNT; i++)
+		if (name.n == strlen(category_names[i]) &&
+		    strncasecmp(name.p, category_names[i], name.n) == 0)
+			return 1u << i;
+	return 0;
+}
+
 bool redis_command_exists(const char *name)
 {
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
@@ -204,6 +223,12 @@ struct patterns {
 	bool all;
 };
 
+/* A rule such as `-@write`. */
+struct category_rule {
+	uint32_t categories; /* enum category */
+	bool runs;
+};
+
 enum user_kind { REDIS_USER, MEMCACHED_USER };
 
 struct redis_user {
@@ -218,6 +243,9 @@ struct redis_user {
 	uint32_t hash_count;
 	struct patterns keys, channels;
 	bool runs[ID_COUNT];
+	/* For learnt commands: the rules since the last `@all`, which has set runs[ID_LEARNT]. */
+	struct category_rule *category_rules;
+	uint32_t category_rule_count;
 	bool wants_scripts; /* `+@scripting`, or one by its name */
 };
 
@@ -241,6 +269,7 @@ static void user_free(struct redis_user *u)
 	patterns_clear(&u->channels);
 	database_set_fini(&u->databases);
 	scratch_fini(&u->rights);
+	free(u->category_rules);
 	free(u->hashes);
 	free(u->rules);
 	free(u->name);
@@ -265,12 +294,19 @@ static bool add_hash(struct redis_user *u, const char *digits)
 
 static bool set_category(struct redis_user *u, const char *name, bool runs)
 {
-	uint32_t wanted = strcasecmp(name, "all") == 0 ? CAT_ALL : 0;
-	for (int i = 0; i < CATEGORY_COUNT; i++)
-		if (strcasecmp(name, category_names[i]) == 0) wanted = 1u << i;
+	const uint32_t wanted =
+	    strcasecmp(name, "all") == 0 ? CAT_ALL : redis_category_named(slice_of(name));
 	for (int i = 0; i < ID_NOT_KNOWN; i++)
 		if (wanted == CAT_ALL || (categories_of(i) & wanted)) u->runs[i] = runs;
-	if (wanted == CAT_ALL) u->runs[ID_LEARNT] = runs;
+	if (wanted == CAT_ALL) {
+		u->runs[ID_LEARNT] = runs;
+		u->category_rule_count = 0;
+	} else {
+		u->category_rules = xreallocarray(u->category_rules, u->category_rule_count + 1,
+						  sizeof(*u->category_rules));
+		u->category_rules[u->category_rule_count++] =
+		    (struct category_rule){ wanted, runs };
+	}
 	if (wanted == CAT_SCRIPTING || (wanted == CAT_ALL && !runs)) u->wants_scripts = runs;
 	return wanted != 0;
 }
@@ -563,12 +599,28 @@ bool redis_user_may_all(const struct redis_user *u)
 {
 	for (int i = 0; i < ID_NOT_KNOWN; i++)
 		if (!u->runs[i]) return false;
-	return u->keys.all && u->channels.all && !u->databases.is_confined;
+	uint32_t forbidden = 0;
+	for (uint32_t i = 0; i < u->category_rule_count; i++) {
+		const struct category_rule *rule = &u->category_rules[i];
+		forbidden =
+		    rule->runs ? forbidden & ~rule->categories : forbidden | rule->categories;
+	}
+	return u->runs[ID_LEARNT] && forbidden == 0 && u->keys.all && u->channels.all &&
+	       !u->databases.is_confined;
 }
 
 bool redis_user_may_run(const struct redis_user *u, uint16_t id)
 {
 	return id < ID_COUNT && u->runs[id];
+}
+
+bool redis_user_may_run_learnt(const struct redis_user *u, uint32_t its_categories)
+{
+	if ((its_categories & CAT_SCRIPTING) && !u->runs[ID_EVAL]) return false;
+	for (uint32_t i = u->category_rule_count; i-- > 0;)
+		if (u->category_rules[i].categories & its_categories)
+			return u->category_rules[i].runs;
+	return u->runs[ID_LEARNT];
 }
 
 static bool fits_one(const struct patterns *p, struct slice text)

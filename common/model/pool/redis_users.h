@@ -60,14 +60,18 @@ bool redis_command_exists(const char *name);
 
 /* The categories of a command, as Redis has them: at most so many names. `id`: enum resp_id of
  * resp_commands.h, here and below. */
-enum { REDIS_CATEGORIES = 22 };
+enum { REDIS_CATEGORIES = 31 };
 uint32_t redis_categories(uint16_t id, const char *names_out[REDIS_CATEGORIES]);
+/* The bit of a category such as "read", in any case. 0: rules cannot name this category. */
+uint32_t redis_category_named(struct slice name);
 /* True if the command reads or writes the selected database, even without naming a key. */
 bool redis_command_uses_database(uint16_t id);
 
 /* Every command, key, channel and database. */
 bool redis_user_may_all(const struct redis_user *u);
 bool redis_user_may_run(const struct redis_user *u, uint16_t id);
+/* For a command that only servers know. `its_categories`: bits of redis_category_named(). */
+bool redis_user_may_run_learnt(const struct redis_user *u, uint32_t its_categories);
 bool redis_user_may_use_all_keys(const struct redis_user *u);
 bool redis_user_may_use_key(const struct redis_user *u, struct slice key);
 bool redis_user_may_use_channel(const struct redis_user *u, struct slice channel);

@@ -436,7 +436,7 @@ static bool rule_learnt(struct finder *f)
 	if (script && !rule_code(f)) return false;
 	if (f->row->why == WHY_KEYS && (!one_server || limits->prefix.n > 0))
 		return not_here(f, resp_why_text(WHY_KEYS));
-	if (learnt_is_set(f->row) && !check_set(f->p, f->cmd)) return false;
+	if (learnt_original(f->row) == RESP_SET && !check_set(f->p, f->cmd)) return false;
 	if (!learnt_find_keys(f->row, f->p, f->cmd)) return syntax_error(f);
 	if (f->cmd->key_count == 0) {
 		if (!keyless_may) return not_here(f, resp_why_text(WHY_ONE_SERVER));

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "common/model/pool/redis_users.h"
 #include "common/proto/redis/codec_resp.h"
 
 enum {
@@ -30,7 +31,8 @@ struct learnt {
 	struct resp_command row; /* must be first */
 	struct learnt_key key;
 	enum learnt_state state;
-	bool is_set; /* SET under another name */
+	enum resp_id original; /* see learnt_original() */
+	uint32_t categories;   /* bits of redis_category_named() */
 	uint32_t spec_count;
 	struct key_spec specs[SPECS_MAX];
 	UT_hash_handle hh;
@@ -226,13 +228,32 @@ static enum resp_group group_of(const struct description *d, bool has_clear_keys
 		   : GROUP_SERVER;
 }
 
+/* Servers before Redis 6 have no categories, but their flags say what reads and what writes. */
+static uint32_t categories_of(const struct description *d)
+{
+	if (d->fields[AT_CATEGORIES].n == 0) {
+		const bool reads = description_has(d->fields[AT_FLAGS], "readonly");
+		return redis_category_named(reads ? SLICE("read") : SLICE("write"));
+	}
+	uint32_t categories = 0;
+	for (struct slice rest = resp_elements(d->fields[AT_CATEGORIES]); rest.n > 0;) {
+		const struct slice word = description_word(resp_next_value(&rest)); /* "@read" */
+		if (word.n > 0)
+			categories |=
+			    redis_category_named((struct slice){ word.p + 1, word.n - 1 });
+	}
+	return categories;
+}
+
 static void make_row(struct learnt *l, const struct description *d)
 {
 	struct slice flags = d->fields[AT_FLAGS];
 	bool clear = read_keys(l, d);
 	bool container = resp_elements(d->fields[AT_SUBCOMMANDS]).n > 0;
 	enum resp_why why = container ? WHY_NONE : why_refuse(d, l->spec_count > 0);
-	l->is_set = resp_is(description_name(d), "set");
+	const struct resp_command *original = resp_command_named(description_name(d));
+	l->original = original ? original->op.id : RESP_LEARNT;
+	l->categories = categories_of(d);
 	l->row = (struct resp_command){
 		.op = { .name = l->key.name,
 			.id = RESP_LEARNT,
@@ -260,9 +281,14 @@ enum op_route learnt_route_of(const struct description *d)
 	return l.row.op.route;
 }
 
-bool learnt_is_set(const struct resp_command *row)
+enum resp_id learnt_original(const struct resp_command *row)
 {
-	return ((const struct learnt *)row)->is_set;
+	return ((const struct learnt *)row)->original;
+}
+
+uint32_t learnt_categories(const struct resp_command *row)
+{
+	return ((const struct learnt *)row)->categories;
 }
 
 enum learnt_state learnt_judge(struct slice reply)

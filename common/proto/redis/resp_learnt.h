@@ -56,8 +56,10 @@ enum op_route learnt_route_of(const struct description *d);
 /* For once a second: what servers did not know, they may know now. */
 void learnt_forget_unknown(struct learnt_commands *all);
 
-/* True if servers have renamed SET to the name of this learnt row. */
-bool learnt_is_set(const struct resp_command *row);
+/* The command of our table that servers have renamed to this learnt row, or else RESP_LEARNT. */
+enum resp_id learnt_original(const struct resp_command *row);
+/* The ACL categories of a learnt row, for redis_user_may_run_learnt(). */
+uint32_t learnt_categories(const struct resp_command *row);
 
 /* Set the keys of `cmd`, whose row was learnt. May grow p->argv, which cmd->argv must be. False:
  * its arguments are not what the server has described. */

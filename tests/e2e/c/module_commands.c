@@ -52,6 +52,8 @@ static const struct {
 	{ "sample.wipe", run_del, "write", "write dangerous", 1 },
 	{ "sample.debug", run_strlen, "readonly", "admin dangerous", 0 },
 	{ "sample.config", run_strlen, "admin", "slow", 0 },
+	{ "sample.document", run_del, "write", "write fast json", 1 },
+	{ "sample.bare", run_strlen, "readonly", "", 1 },
 };
 
 int RedisModule_OnLoad(void *ctx, void **argv, int argc)
@@ -62,6 +64,7 @@ int RedisModule_OnLoad(void *ctx, void **argv, int argc)
 	int (*create)(void *, const char *, command_fn *, const char *, int, int, int) = NULL;
 	void *(*find)(void *, const char *) = NULL;
 	int (*set_categories)(void *, const char *) = NULL;
+	int (*add_category)(void *, const char *) = NULL;
 	if (look_up("RedisModule_SetModuleAttribs", (void *)&set_attributes) != 0 ||
 	    look_up("RedisModule_CreateCommand", (void *)&create) != 0 ||
 	    look_up("RedisModule_GetCommand", (void *)&find) != 0 ||
@@ -70,7 +73,9 @@ int RedisModule_OnLoad(void *ctx, void **argv, int argc)
 	    look_up("RedisModule_FreeCallReply", (void *)&free_reply) != 0)
 		return 1;
 	look_up("RedisModule_SetCommandACLCategories", (void *)&set_categories);
+	look_up("RedisModule_AddACLCategory", (void *)&add_category);
 	set_attributes(ctx, "sample", 1, 1);
+	if (add_category != NULL) add_category(ctx, "json");
 	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
 		const char *name = commands[i].name;
 		const int at = commands[i].key_at;

@@ -368,3 +368,45 @@ def test_dangerous_commands_of_a_module(world, kind):
     dangerous = decode(flush.resp("COMMAND", "LIST", "FILTERBY", "ACLCAT", "dangerous"))
     assert {name for name in dangerous if b"." in name} == {b"sample.scan", b"sample.drop",
                                                             b"sample.wipe"}
+
+
+# --- users ----------------------------------------------------------------------------------------
+
+
+def forbidden(c, requests):
+    return {words for words in requests if c.resp(*words.split()).startswith(b"-NOPERM ")}
+
+
+def compare_rights(world, server, all_rules, requests):
+    """A user of the proxy may send the same requests as a user of the server with these rules."""
+    users = {f"u{i}": f"on nopass ~* &* {rules}" for i, rules in enumerate(all_rules)}
+    _, ours = connect(world, [server], allow_flush=True, redis_users=users)
+    theirs = world.add(server.raw())
+    for name, rules in users.items():
+        assert server.call("ACL", "SETUSER", name, *rules.split()) == OK
+        assert ours.resp("AUTH", name, "x") == OK == theirs.resp("AUTH", name, "x")
+        assert (rules, forbidden(ours, requests)) == (rules, forbidden(theirs, requests))
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_rules_judge_a_module_command_by_its_categories(world, kind):
+    [server] = newer.start(world, kind, options=module_options(world.dir, "commands"))
+    compare_rights(world, server, [
+        "+@all -@write", "+@all -@write +set", "+@all -set -get -keys -flushdb", "+@read",
+        "+@write -@dangerous", "-@dangerous +@write", "-@write +@all", "+@read -@all", "+@fast",
+        "+@all -@json", "+@json", "+@json -@write", "+@all -@write +@JSON", "+get +set",
+        "+@all -@json +@json -@fast",
+    ], ["sample.append k v", *(f"sample.{name} k" for name in (
+        "strlen", "del", "scan", "drop", "wipe", "document", "bare"))])
+
+
+def test_rules_judge_a_renamed_command_as_the_original(world):
+    [server] = world.redis(1, options=[*RENAMED, "--rename-command", "APPEND", "x.append"])
+    compare_rights(world, server, ["+@all -@write", "+@read", "+@all -strlen", "+append"],
+                   ["x.strlen k", "x.append k v"])
+
+
+def test_a_restricted_user_gets_no_scripts_under_another_name(world):
+    servers = world.redis(1, options=["--rename-command", "EVAL", "x.eval"])
+    _, c = connect(world, servers, redis_users={"default": "on nopass ~a* +@all"})
+    assert c.resp("x.eval", "return 1", 1, "a").startswith(b"-NOPERM ")
