@@ -453,13 +453,14 @@ static bool entry_is_abandoned(const struct retry_entry *e)
 	/* The client has closed its connection. But that may be only a half-close, after which the
 	 * client still reads replies. So the proxy has to guess whether the client has timed out:
 	 * - If an outage has delayed the request, assume a timeout, and drop the request.
-	 * - If the client left at once, and no server has refused the write, keep it, as a stalled
-	 *   Redis would. Pops are an exception.
+	 * - If the client left at once, and the primary is only slow or lacks replicas, keep the
+	 *   request, because a Redis without replicas would run it. Pops are an exception.
 	 * - If a slow replica has delayed a write, assume a timeout too, and drop the write.
 	 * - Keep any other read.
 	 * - Drop any other write only if departure_has_given_up() is true. That function guesses
 	 *   from how long the client has waited. */
-	if (e->err == ERR_NONE && departure_was_at_once(core, req->lane) && !outcome_has_pop(req))
+	if ((e->err == ERR_NONE || e->err == ERR_NO_REPLICAS) &&
+	    departure_was_at_once(core, req->lane) && !outcome_has_pop(req))
 		return false;
 	if (!err_is_outage(e->err) &&
 	    !(e->writes && (e->queue->has_stalled || departure_has_given_up(core, req->lane))))

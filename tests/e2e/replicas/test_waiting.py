@@ -126,6 +126,50 @@ def test_a_transaction_waits_while_its_primary_refuses_writes(world, write, watc
     assert decode(c.resp("GET", "n")) == (b"0" if watches else b"1")
 
 
+def refuse_writes(primary):
+    assert primary.call("CONFIG", "SET", "min-replicas-to-write", 2) == OK
+
+
+def send_and_close(proxy, *requests):
+    """Each from a client of its own. The pause keeps a slow machine from delaying a close."""
+    waits = proxy.stats()["p"]["s0"]["primary_waits"]
+    proxy.pause()
+    for request in requests:
+        proxy.raw().send(request).close()
+    proxy.resume()
+    wait_for(lambda: proxy.stats()["p"]["s0"]["primary_waits"] >= waits + len(requests), 20,
+             "the refusals")
+
+
+@pytest.mark.parametrize("request_bytes, count", [
+    (command("INCR", "n"), 1),
+    (command("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n"), 1),
+    (command("MULTI") + command("INCR", "n") + command("EXEC"), 1),
+    ((command("INCR", "n") + command("GET", "n")) * 400, 400),
+], ids=["command", "script", "transaction", "pipeline"])
+def test_a_primary_without_replicas_gets_the_writes_of_clients_that_send_and_close(
+        world, request_bytes, count):
+    """But not the write of a client that has waited, and then given up."""
+    primary, _, proxy = start(world, threads=2)
+    refuse_writes(primary)
+    give_up(proxy, proxy.raw().send(command("SET", "abandoned", 1)))
+    send_and_close(proxy, *[request_bytes] * 3)
+    time.sleep(1.2)  # longer than a client counts as half-closed
+    primary.call("CONFIG", "SET", "min-replicas-to-write", 0)
+    wait_for(lambda: proxy.stats()["p"]["client_connections"] == 0, 20, "the clients' ends")
+    assert decode(primary.call("MGET", "n", "abandoned")) == [b"%d" % (3 * count), None]
+
+
+def test_a_refused_write_of_a_closed_client_runs_before_a_later_write(world):
+    primary, _, proxy = start(world, threads=4)
+    refuse_writes(primary)
+    send_and_close(proxy, command("RPUSH", "order", "first"))
+    later = [world.add(proxy.raw()).send(command("RPUSH", "order", "later")) for _ in range(8)]
+    assert later[-1].silent(GIVE_UP_S)
+    primary.call("CONFIG", "SET", "min-replicas-to-write", 0)
+    assert sorted(decode(c.resp_raw()) for c in later) == list(range(2, 10))
+
+
 def test_a_new_subscriber_waits_for_the_next_primary(world):
     """ioredis ends its process if it cannot subscribe again."""
     primary, replica, proxy = start(world)
