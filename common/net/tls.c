@@ -583,6 +583,9 @@ static ssize_t tls_writev(struct io_filter *f, const struct iovec *iov, int coun
 		if (SSL_write_ex(s->ssl, record.p, record.n, &done) != 1) break;
 		sum += done;
 	}
+	/* The stream stays open for reading: the peer may have sent more before it closed. */
+	const int error = errno;
+	if (sum == 0 && (error == EPIPE || error == ECONNRESET)) return stream_fail(error);
 	ssize_t result = stream_stop(s, (ssize_t)sum);
 	return result == 0 ? stream_fail(EPIPE) : result;
 }

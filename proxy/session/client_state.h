@@ -92,6 +92,7 @@ struct client_conn {
 	bool is_monitor : 1;   /* it has sent MONITOR */
 	bool gets_results : 1; /* of EXEC, one by one, until HOLD_STEPS ends */
 	bool has_left : 1;     /* its stream has ended, and it has a record: core/departures.h */
+	bool is_gone : 1;      /* it has closed both directions, so its replies are dropped */
 	bool has_waited : 1;   /* it has sent a blocking command */
 	uint8_t lane_turn : 2; /* enum lane_turn */
 };

@@ -39,7 +39,7 @@ static uint64_t client_waited_us(const struct client_conn *c)
 }
 
 /* Its requests may wait in the proxy, and must not run after it has given up. */
-static bool client_end_matters(const struct client_conn *c)
+static bool client_may_be_delayed(const struct client_conn *c)
 {
 	const struct snapshot_view *view = c->worker->core.view;
 	if (c->fence_until_ms != 0) return !c->has_left;
@@ -50,11 +50,20 @@ static bool client_end_matters(const struct client_conn *c)
 			 entry != entry->pool->root);
 }
 
+/* True if the proxy must notice when the client closes. In any pool, that moment decides whether
+ * the rest of a paused pipeline runs: client_has_timed_out(). */
+static bool client_end_matters(const struct client_conn *c)
+{
+	const bool awaits_servers =
+	    c->last && (c->flags & (CLIENT_PAUSED | CLIENT_BLOCKED)) == CLIENT_PAUSED;
+	return awaits_servers ? !c->has_left : client_may_be_delayed(c);
+}
+
 /* The end of a stream arrives only when the kernel has room for all that was sent before it. */
 static bool client_may_hide_end(const struct client_conn *c)
 {
 	/* A client with much input ahead cannot move to a new process. */
-	if (!client_end_matters(c) || c->worker->leaving || core_is_low(&c->worker->core))
+	if (!client_may_be_delayed(c) || c->worker->leaving || core_is_low(&c->worker->core))
 		return false;
 	return !c->ahead || c->ahead->bytes < AHEAD_AT_ONCE ||
 	       (c->ahead->bytes < AHEAD_SEARCHED && client_waited_us(c) >= GAVE_UP_AFTER_US);
@@ -553,6 +562,23 @@ void client_depart(struct client_conn *c)
 	c->has_left = true;
 	retry_queues_on_departure(core);
 	flows_on_departure(core);
+}
+
+bool client_has_timed_out(const struct client_conn *c)
+{
+	struct core *core = &c->worker->core;
+	return c->has_left && departure_has_given_up(core, c->id) &&
+	       !departure_was_at_once(core, c->id);
+}
+
+bool client_awaits_write(const struct client_conn *c)
+{
+	for (const struct request *req = client_oldest(c); req;
+	     req = req == c->last ? NULL : req->client_next)
+		if (!(req->flags & REQ_DONE) && req->info->access != OP_READ &&
+		    !outcome_is_pop(req->info))
+			return true;
+	return false;
 }
 
 void client_close(struct client_conn *c)

@@ -46,6 +46,11 @@ void client_pause(struct client_conn *c);
 void client_stop_reading(struct client_conn *c);
 /* The client's stream has ended, or is about to: its waiting requests may be dropped. */
 void client_depart(struct client_conn *c);
+/* True if the client has given up, and did not leave right after sending: core/departures.h. */
+bool client_has_timed_out(const struct client_conn *c);
+/* True if an unanswered request may write. A pop does not count, because its elements can go back
+ * once the client is closed. */
+bool client_awaits_write(const struct client_conn *c);
 /* Close now; what is in flight is answered to nobody. */
 void client_close(struct client_conn *c);
 /* Check at the end of this turn whether the client can be read again. */

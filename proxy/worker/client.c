@@ -409,16 +409,44 @@ static void client_unpause(struct client_conn *c)
 
 /* --- reading ------------------------------------------------------------------------------- */
 
-static void client_on_end(struct client_conn *c, ssize_t got)
+/* A read or write has failed. If the client has closed, it gets no more replies, but the requests
+ * that have arrived still run, as on a server: a script may send its writes and exit. They do not
+ * run if the client has timed out, because it may have sent newer writes since. */
+static __attribute__((cold, noinline)) void client_on_io_error(struct client_conn *c, int error)
 {
-	if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
-	if (got < 0 && errno == EPROTO) client_count(c, POOL_client_tls_err, 1);
-	client_count(c, got == 0 ? POOL_client_eof : POOL_client_err, 1);
+	if (c->is_gone) return;
+	if (error == EPROTO) client_count(c, POOL_client_tls_err, 1);
+	client_count(c, POOL_client_err, 1);
+	client_depart(c);
+	if ((error != EPIPE && error != ECONNRESET) || client_has_timed_out(c) ||
+	    c->session.side_route == SIDE_SITE) {
+		client_close(c);
+		return;
+	}
+	c->is_gone = true;
+	c->flags &= (uint8_t)~CLIENT_BLOCKED;
+	client_watch(c);
+	client_mark_dirty(c);
+}
+
+/* Handles a read that has returned no bytes. Returns true if the input has ended, and the client
+ * still exists. */
+static bool client_meets_end(struct client_conn *c, ssize_t got)
+{
+	if (got < 0 && (errno == EAGAIN || errno == EINTR)) return false;
+	if (got < 0) client_on_io_error(c, errno);
+	return !(c->flags & CLIENT_DEAD);
+}
+
+/* The input has ended. No more requests are started. */
+static void client_on_end(struct client_conn *c)
+{
+	if (!c->is_gone) client_count(c, POOL_client_eof, 1);
 	/* A client that only shut down its side still gets its answers, but no element that it may
 	 * never read. */
 	client_depart(c);
 	client_end_wait(c);
-	if (got < 0 || (!c->last && c->out.bytes == 0)) client_close(c);
+	if (!c->last && c->out.bytes == 0) client_close(c);
 	else client_stop_reading(c);
 }
 
@@ -448,7 +476,7 @@ static bool client_read(struct client_conn *c, bool *full_out)
 		? inbuf_read(core, io_watch_fd(&c->watch), &c->in, resume.need, &got, full_out)
 		: inbuf_read_head(core, io_watch_fd(&c->watch), &got, full_out);
 	if (!b) {
-		client_on_end(c, got);
+		if (client_meets_end(c, got)) client_on_end(c);
 		return false;
 	}
 	/* The process may have been paused since the event, so check the link after the read. */
@@ -487,8 +515,9 @@ static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
 			return;
 		}
 		ssize_t got = ahead_read(&c->worker->core, io_watch_fd(&c->watch), &c->ahead);
-		if (got < 0 || (got == 0 && c->waiter)) client_on_end(c, got);
-		else if (got == 0) client_depart(c);
+		const bool has_ended = got <= 0 && client_meets_end(c, got);
+		if (has_ended && c->waiter) client_on_end(c);
+		else if (has_ended) client_depart(c);
 		if (got <= 0 || client_waiter_sends_too_much(c)) return;
 		c->active_s = client_now_s(c);
 		client_count(c, POOL_client_request_bytes, (uint64_t)got);
@@ -536,9 +565,19 @@ static void client_send_later(struct client_conn *c)
 	client_watch(c);
 }
 
-/* false: the socket is full, it was enough for one turn, or the client is gone. */
+/* For a client that is gone. Closes it once its writes have ended, and then returns false. */
+static __attribute__((cold, noinline)) bool client_drop_replies(struct client_conn *c)
+{
+	outq_clear(&c->worker->core.bufs, &c->out);
+	if (!(c->flags & CLIENT_CLOSING) || client_awaits_write(c)) return true;
+	client_close(c);
+	return false;
+}
+
+/* false: the socket is full, it was enough for one turn, or the connection has failed. */
 static bool client_send(struct client_conn *c)
 {
+	if (c->is_gone) return client_drop_replies(c);
 	while (c->out.bytes > 0) {
 		struct iovec iov[CLIENT_IOV];
 		int n = outq_iov(&c->out, iov, CLIENT_IOV);
@@ -551,8 +590,7 @@ static bool client_send(struct client_conn *c)
 			return false;
 		}
 		if (sent < 0) {
-			client_count(c, POOL_client_err, 1);
-			client_close(c);
+			client_on_io_error(c, errno);
 			return false;
 		}
 		client_count(c, POOL_client_response_bytes, (uint64_t)sent);
@@ -666,7 +704,7 @@ static void client_on_event(int fd, short what, void *owner)
 	if (!(what & IO_READ)) return;
 	if ((what & IO_END) && (c->flags & (CLIENT_PAUSED | CLIENT_CLOSING))) client_depart(c);
 	if (client_sends_ahead(c)) client_read_ahead(c);
-	else if (c->waiter && (c->flags & CLIENT_PAUSED) && (what & IO_END)) client_on_end(c, 0);
+	else if (c->waiter && (c->flags & CLIENT_PAUSED) && (what & IO_END)) client_on_end(c);
 	else if ((what & IO_END) && side_route_is_given_up(c)) client_close(c);
 	else client_on_read(c, what & IO_END);
 }
@@ -723,6 +761,8 @@ void client_finish(struct client_conn *c)
 	/* Requests that have arrived already are still answered. */
 	client_on_read(c, false);
 	if (c->flags & CLIENT_DEAD) return;
+	/* A client that has closed cannot learn which requests are missing, so all of them run. */
+	if ((c->has_left || c->is_gone) && !c->waiter && !client_has_timed_out(c)) return;
 	client_end_wait(c);
 	if (!c->last && c->out.bytes == 0 && !c->long_read) client_close(c);
 	else client_stop_reading(c);

@@ -238,10 +238,10 @@ START_TEST(a_client_that_dies_leaves_the_connection_in_step)
 	sim_send(other, "get %s\r\n", A(3));
 	c->error = ECONNRESET;
 	sim_settle();
-	ck_assert(c->closed);
 	struct sock *a = sim_server(0), *b = sim_server(1);
 	sim_send(a, "VALUE %s 0 1\r\n0\r\nEND\r\nVALUE %s 0 1\r\n1\r\nEND\r\nSTORED\r\n", A(0),
 		 A(1));
+	ck_assert(c->closed); /* its write has ended, and its read does not matter */
 	sim_expect(other, "%s", "");
 	sim_send(a, "VALUE %s 0 1\r\n3\r\nEND\r\n", A(3));
 	sim_expect(other, "VALUE %s 0 1\r\n3\r\nEND\r\n", A(3));

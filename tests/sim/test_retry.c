@@ -907,9 +907,9 @@ START_TEST(a_write_without_reply_outlives_its_client_and_keeps_its_place)
 	pass_ms(1);
 	sim_send(c, "SET k new\r\n");
 	promote();
-	replies(1, ":0\r\n", "+OK\r\n", "+OK\r\n");
+	replies(1, ":0\r\n", ":0\r\n", ":0\r\n", "+OK\r\n", "+OK\r\n");
 	pass_ms(100);
-	answered(1, "LLEN other|SET k old|SET k new|");
+	answered(1, "LLEN other|LLEN x|LLEN y|SET k old|SET k new|");
 	stop();
 }
 END_TEST
