@@ -33,8 +33,7 @@ def wipe(fleet, c, script="FLUSHDB"):
     assert c.resp("SET", "after", 1) == OK
 
 
-def check_successor(fleet, c, old):
-    intact_since = fleet.record()["intact_since"]
+def check_successor(fleet, c, old, intact_since=0):
     fleet.agents[0].launch()
     fleet.wait_promoted(old)
     assert decode(c.resp("MGET", "k1", "after")) == [None, b"1"]
@@ -98,9 +97,10 @@ def test_a_primary_that_restarts_from_an_old_snapshot_does_not_win(world, plane)
 def test_a_former_primary_without_a_label_becomes_a_replica(world, plane, had_power_cut):
     fleet, c = start(world, plane, had_power_cut)
     old = fleet.primary()
+    intact_since = fleet.record()["intact_since"] if had_power_cut else 0
     wipe(fleet, c)
     old.pause()
-    check_successor(fleet, c, old)
+    check_successor(fleet, c, old, intact_since)
     old.resume()
     fleet.wait_whole()
 

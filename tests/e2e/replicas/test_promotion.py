@@ -5,7 +5,7 @@ import time
 import pytest
 
 from harness.env import LONG, patience, scaled, wait_for
-from harness.pools.promotions import OK, Fleet, info, label, users
+from harness.pools.promotions import OK, Fleet, info, keys, label, users
 
 slow = pytest.mark.slow
 
@@ -374,5 +374,6 @@ def test_an_operator_may_choose_the_primary_that_nannies_have_voted_against(worl
     fleet.put(100, 200)
     with fleet.proxy.raw() as c:
         assert c.resp("EXISTS", *(f"k{i}" for i in range(200))) == b":200\r\n"
+    assert event == "ring change" or keys(primary) == 200
     assert fleet.primary() is primary
     assert agent.log().count(said) in ((1, 2) if event == "new coordinator" else (1,))
