@@ -376,8 +376,9 @@ static void agent_tell_state(void *ctx)
 	struct agent *a = ctx;
 	const bool is_cut_off = !a->host.connected || a->office_session == STORE_LOST ||
 				serial_memory_is_refreshing(a->serials);
-	push_agent_state(a->host.push, json_pack("{s:b, s:O*, s:O*}", "cut_off", is_cut_off,
+	push_agent_state(a->host.push, json_pack("{s:b, s:O*, s:O*, s:O*}", "cut_off", is_cut_off,
 						 "terms", serial_memory_terms(a->serials),
+						 "primaries", serial_memory_primaries(a->serials),
 						 "origins", origins_watch_get(a->origins)));
 }
 

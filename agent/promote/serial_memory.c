@@ -13,7 +13,7 @@ struct serial_memory {
 	char *file;
 	json_t *watched; /* the names of the watched pools */
 	json_t *serials; /* {FLEET ID: {POOL: SERIAL}} */
-	json_t *terms;
+	json_t *terms, *primaries;
 	bool is_refreshing;
 	void (*on_terms)(void *ctx);
 	void *ctx;
@@ -30,6 +30,11 @@ uint64_t serial_memory_highest(const struct serial_memory *m, const char *cluste
 json_t *serial_memory_terms(const struct serial_memory *m)
 {
 	return m ? m->terms : NULL;
+}
+
+json_t *serial_memory_primaries(const struct serial_memory *m)
+{
+	return m ? m->primaries : NULL;
 }
 
 bool serial_memory_is_refreshing(const struct serial_memory *m)
@@ -66,7 +71,23 @@ static json_t *load(const char *file)
 	return serials ? serials : json_object();
 }
 
-/* Read the pool's serial and terms. Returns true if the serial is higher than any before. */
+/* `is_behind`: the node has a lower serial than this agent has seen. */
+static void remember_primaries(struct serial_memory *m, const char *pool, const struct primaries *p,
+			       bool is_behind)
+{
+	json_t *terms = json_object(), *primaries = json_object();
+	for (uint32_t i = 0; i < p->count; i++) {
+		const struct primary_record *r = &p->records[i];
+		json_object_set_new(terms, r->server, json_integer((json_int_t)r->primary_since));
+		json_object_set_new(primaries, r->server,
+				    json_pack("{s:s, s:b}", "process", r->primary.process,
+					      "unverified", is_behind || r->is_unverified));
+	}
+	json_object_set_new(m->terms, pool, terms);
+	json_object_set_new(m->primaries, pool, primaries);
+}
+
+/* Read the pool's serial and primaries. Returns true if the serial is higher than any before. */
 static bool remember_pool(struct serial_memory *m, const char *cluster, const char *pool)
 {
 	char path[STORE_PATH_MAX];
@@ -76,14 +97,10 @@ static bool remember_pool(struct serial_memory *m, const char *cluster, const ch
 	if (!cluster || node->state != MIRROR_OK ||
 	    primaries_parse(node->data, &p, NULL) != ERR_NONE)
 		return false;
-	const uint64_t serial = p.serial;
-	json_t *terms = json_object();
-	for (uint32_t i = 0; i < p.count; i++)
-		json_object_set_new(terms, p.records[i].server,
-				    json_integer((json_int_t)p.records[i].term));
-	json_object_set_new(m->terms, pool, terms);
+	const uint64_t serial = p.serial, highest = serial_memory_highest(m, cluster, pool);
+	remember_primaries(m, pool, &p, serial < highest);
 	primaries_fini(&p);
-	if (serial <= serial_memory_highest(m, cluster, pool)) return false;
+	if (serial <= highest) return false;
 	if (!json_is_object(json_object_get(m->serials, cluster)))
 		json_object_set_new(m->serials, cluster, json_object());
 	json_object_set_new(json_object_get(m->serials, cluster), pool,
@@ -112,6 +129,7 @@ static void on_change(void *ctx)
 	bool is_higher = false;
 	mirror_mark(m->mirror);
 	json_object_clear(m->terms);
+	json_object_clear(m->primaries);
 	if (json_array_size(m->watched) > 0) {
 		const struct mirror_node *node = mirror_data(m->mirror, "cluster");
 		json_t *doc = node->state == MIRROR_OK
@@ -166,6 +184,7 @@ struct serial_memory *serial_memory_new(struct io_loop *loop, struct store *stor
 	m->on_terms = on_terms;
 	m->ctx = ctx;
 	m->terms = json_object();
+	m->primaries = json_object();
 	m->mirror = mirror_new(loop, store, on_change, m);
 	m->file = xasprintf("%s/serials.json", state_dir);
 	m->watched = json_array();
@@ -181,6 +200,7 @@ void serial_memory_free(struct serial_memory **memory)
 	json_decref(m->watched);
 	json_decref(m->serials);
 	json_decref(m->terms);
+	json_decref(m->primaries);
 	free(m->file);
 	free(m);
 	*memory = NULL;

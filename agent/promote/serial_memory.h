@@ -5,9 +5,9 @@
  * serial. Every agent watches these nodes, and keeps the serials in a file. If the tree later has a
  * lower serial than the file, the tree was restored from a backup.
  *
- * The nodes also have each server's term, a number that grows with each promotion. The agent passes
- * the terms to its host's proxies. So even a proxy that cannot reach the new primary learns of a
- * promotion.
+ * The nodes also have the term in which each primary took over. A term is a number that grows with
+ * each promotion. The agent passes the primaries and these terms to its host's proxies. So even a
+ * proxy that cannot reach the new primary learns of a promotion.
  *
  * Threads:   the event loop's thread; saving a new serial blocks on the disk.
  * Ownership: the store is borrowed. Call serial_memory_free() after the store is freed.
@@ -21,7 +21,7 @@
 
 struct serial_memory;
 
-/* `on_terms` is called when the result of serial_memory_terms() may have changed. */
+/* `on_terms` is called when a primary or its term may have changed. */
 struct serial_memory *serial_memory_new(struct io_loop *loop, struct store *store,
 					const char *state_dir, void (*on_terms)(void *ctx),
 					void *ctx);
@@ -38,8 +38,11 @@ bool serial_memory_is_refreshing(const struct serial_memory *m);
  * none was seen, or if `m` is NULL. */
 uint64_t serial_memory_highest(const struct serial_memory *m, const char *cluster,
 			       const char *pool);
-/* {POOL: {SERVER: TERM}}, borrowed. NULL if `m` is NULL. */
+/* Both are borrowed, and NULL if `m` is NULL. The first is {POOL: {SERVER: PRIMARY_SINCE}}. The
+ * second is {POOL: {SERVER: {process, unverified}}}: the primary's run_id, and whether its record
+ * may come from a backup. */
 json_t *serial_memory_terms(const struct serial_memory *m);
+json_t *serial_memory_primaries(const struct serial_memory *m);
 /* Sets *m to NULL; does nothing for NULL. */
 void serial_memory_free(struct serial_memory **m);
 

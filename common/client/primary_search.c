@@ -44,8 +44,10 @@ struct primary_search {
 	struct search_result result;
 	struct found_instance *instances, *primary;
 	bool is_isolated; /* `primary` may have been replaced, so result.primary is NULL */
-	bool is_cut_off;  /* set with `tree_term` by primary_search_suspect() */
-	uint64_t tree_term;
+	bool is_cut_off;  /* see primary_search_hear_agent() */
+	/* The primary that the tree named last: its run_id, and the term in which it took over. */
+	char tree_process[LABEL_PROCESS_MAX];
+	uint64_t tree_since;
 
 	char *cluster, *pool, *server;
 	enum promoted_by promoted_by;
@@ -255,6 +257,13 @@ static uint64_t term_of(const struct primary_search *s, const struct found_insta
 	return is_ours ? l->term : 0;
 }
 
+/* True if the tree names another primary, which took over after the term of this instance. */
+static bool is_replaced(const struct primary_search *s, const struct found_instance *c)
+{
+	return term_of(s, c) < s->tree_since &&
+	       strcmp(c->probe.facts.role.process, s->tree_process) != 0;
+}
+
 static struct found_instance *choose_by_label(struct primary_search *s)
 {
 	struct found_instance *chosen = NULL;
@@ -269,10 +278,14 @@ static struct found_instance *choose_by_label(struct primary_search *s)
 			continue;
 		if (chosen == NULL || c == s->primary) chosen = c;
 	}
-	if (chosen != NULL) return chosen;
-	chosen = silent_primary(s);
-	if (chosen != NULL && term_of(s, chosen) == s->result.term) return chosen;
-	explain(s, "no master has a label of the newest term with its own run_id");
+	if (chosen == NULL) chosen = silent_primary(s);
+	if (chosen == NULL || term_of(s, chosen) != s->result.term)
+		explain(s, "no master has a label of the newest term with its own run_id");
+	else if (is_replaced(s, chosen))
+		NO_PRIMARY(s,
+			   "a replica was promoted, but it is not ready yet, or this host and the "
+			   "former primary are cut off from it");
+	else return chosen;
 	return NULL;
 }
 
@@ -363,12 +376,12 @@ static struct found_instance *choose(struct primary_search *s)
 }
 
 /* True if the primary may have been replaced without this host noticing. That takes three
- * conditions: the agent is cut off from the tree or knows a higher term; no other instance answers;
+ * conditions: the agent is cut off from the tree; no other instance answers;
  * and the primary requires a replica for writes. If has_no_replicas() is true as well, the search
  * reports no primary. */
 static bool may_be_isolated(const struct primary_search *s)
 {
-	if (s->primary == NULL || !(s->is_cut_off || s->tree_term > s->result.term)) return false;
+	if (s->primary == NULL || !s->is_cut_off) return false;
 	for (const struct found_instance *c = s->instances; c != NULL; c = c->next)
 		if (!is_same_process(c, s->primary) && replica_probe_is_alive(&c->probe))
 			return false;
@@ -515,11 +528,22 @@ void primary_search_recheck(struct primary_search *s)
 	io_timer_set(&s->tick, next_us > now_us ? next_us - now_us : 0);
 }
 
-void primary_search_suspect(struct primary_search *s, bool is_cut_off, uint64_t term)
+static void note_tree_primary(struct primary_search *s, struct tree_primary named)
+{
+	if (named.process == NULL || named.since < 0 || !is_coordinated(s)) return;
+	/* A record from a backup must not bring back a former primary. */
+	if (named.is_unverified && (uint64_t)named.since <= s->tree_since) return;
+	snprintf(s->tree_process, sizeof(s->tree_process), "%s", named.process);
+	s->tree_since = (uint64_t)named.since;
+}
+
+void primary_search_hear_agent(struct primary_search *s, bool is_cut_off, struct tree_primary named)
 {
 	s->is_cut_off = is_cut_off;
-	s->tree_term = is_coordinated(s) ? term : 0;
-	if (s->is_isolated || may_be_isolated(s)) primary_search_recheck(s);
+	note_tree_primary(s, named);
+	if (s->is_isolated || may_be_isolated(s) ||
+	    (s->primary != NULL && is_replaced(s, s->primary)))
+		primary_search_recheck(s);
 }
 
 const struct search_result *primary_search_result(const struct primary_search *s)
@@ -607,7 +631,7 @@ void primary_search_update(struct primary_search *s, const struct pool_spec *poo
 	/* Forget the term when `promoted_by` changes, except between `agent` and `operator`. The
 	 * terms of labels cannot be compared with the config-epochs of Sentinels. */
 	if (s->promoted_by != before && !(was_coordinated && is_coordinated(s))) {
-		s->result.term = 0;
+		s->result.term = s->tree_since = 0;
 		sentinel_choice_fini(&s->choice);
 		source_fini(s, &s->named);
 	}
@@ -667,6 +691,10 @@ json_t *primary_search_memory(const struct primary_search *s)
 		json_object_set_new(out, "named", endpoint_json(&s->named.spec.endpoint));
 		sentinel_choice_save(&s->choice, out);
 	}
+	if (s->tree_since > s->result.term) {
+		json_object_set_new(out, "tree_process", json_string(s->tree_process));
+		json_object_set_new(out, "tree_since", json_integer((json_int_t)s->tree_since));
+	}
 	if (s->last_primary.len == 0) return out;
 	net_addr_name(&s->last_primary, address);
 	json_object_set_new(out, "primary", json_string(address));
@@ -688,6 +716,11 @@ void primary_search_recall(struct primary_search *s, const json_t *memory)
 	    strcmp(who, is_coordinated(s) ? "agent" : promoted_by_name(s->promoted_by)) != 0)
 		return;
 	s->result.term = (uint64_t)term;
+	const struct tree_primary named = {
+		.process = json_string_value(json_object_get(memory, "tree_process")),
+		.since = json_integer_value(json_object_get(memory, "tree_since")),
+	};
+	note_tree_primary(s, named);
 	if (recall_address(memory, "named", &spec)) {
 		sentinel_choice_set(&s->choice, &spec.endpoint, s->result.term);
 		sentinel_choice_recall(&s->choice, memory);

@@ -18,13 +18,13 @@
  * search keeps reporting it until a new primary is found.
  *
  * A network partition may leave this host and the primary alone on one side. The host then cannot
- * see whether a replica was promoted on the other side. So the search reports no primary while all
- * of these conditions hold:
+ * see whether a replica was promoted on the other side. The host's agent may still reach the tree
+ * (the fleet's shared state). The search drops a primary once the tree names another one, which
+ * took over in a later term. The search also reports no primary while all of these conditions hold:
  * - the primary requires a replica (min-replicas-to-write) and has none, so it refuses writes
  *   anyway;
  * - no other instance answers;
- * - the host's agent cannot reach the tree (the fleet's shared state), or the tree has a higher
- *   term than the search has seen (see primary_search_suspect()).
+ * - the host's agent cannot reach the tree.
  *
  * Threads:   the loop's. `on_change` is called from a timer; it must not free the search.
  * Ownership: all settings are copied. Results are valid until the loop runs again.
@@ -80,6 +80,14 @@ struct search_options {
 	void *ctx;
 };
 
+/* The primary that the tree names. */
+struct tree_primary {
+	/* Its run_id. NULL: not known, so the search keeps what it heard last. */
+	const char *process;
+	json_int_t since;   /* the term in which it took over; 0: not known */
+	bool is_unverified; /* the record may come from a backup */
+};
+
 struct primary_search;
 
 #define SEARCH_ANY_CLUSTER "*" /* as `cluster`: accept the labels of any fleet */
@@ -96,9 +104,9 @@ void primary_search_update(struct primary_search *s, const struct pool_spec *poo
  * every SEARCH_HURRY_MS. */
 void primary_search_recheck(struct primary_search *s);
 /* Tell the search what the host's agent knows. `is_cut_off` is true if the agent has lost its
- * session with the tree (the fleet's shared state). `term` is the server's term in the tree, or 0
- * if it is not known. */
-void primary_search_suspect(struct primary_search *s, bool is_cut_off, uint64_t term);
+ * session with the tree (the fleet's shared state). */
+void primary_search_hear_agent(struct primary_search *s, bool is_cut_off,
+			       struct tree_primary named);
 const struct search_result *primary_search_result(const struct primary_search *s);
 
 /* Export the term and the primary, so that a search in another process can continue from here.

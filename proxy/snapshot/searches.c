@@ -44,8 +44,8 @@ struct searches {
 	/* The entries from the previous process (searches_memory()) that no search has taken yet,
 	 * or NULL. */
 	json_t *memory;
-	bool is_cut_off; /* `is_cut_off` and `terms` come from searches_hear_agent() */
-	json_t *terms;
+	bool is_cut_off; /* these three come from searches_hear_agent() */
+	json_t *terms, *primaries;
 	struct io_timer gather;
 	void (*on_change)(void *ctx);
 	void *ctx;
@@ -172,9 +172,15 @@ static void recall(const struct server_search *e)
 
 static void pass_suspicion(const struct server_search *e)
 {
-	const json_int_t term =
-	    json_integer_value(json_object_get(json_object_get(e->all->terms, e->pool), e->server));
-	primary_search_suspect(e->search, e->all->is_cut_off, term > 0 ? (uint64_t)term : 0);
+	const struct searches *all = e->all;
+	const json_t *named = json_object_get(json_object_get(all->primaries, e->pool), e->server);
+	const json_t *since = json_object_get(json_object_get(all->terms, e->pool), e->server);
+	const struct tree_primary primary = {
+		.process = json_string_value(json_object_get(named, "process")),
+		.since = json_integer_value(since),
+		.is_unverified = json_is_true(json_object_get(named, "unverified")),
+	};
+	primary_search_hear_agent(e->search, all->is_cut_off, primary);
 }
 
 static struct server_search *entry_new(struct searches *all, const char *cluster,
@@ -322,12 +328,15 @@ void searches_recheck(struct searches *all, uint64_t id)
 		if (e->state.id == id) primary_search_recheck(e->search);
 }
 
-void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms)
+void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms,
+			 const json_t *primaries)
 {
 	const struct server_search *e = NULL;
 	all->is_cut_off = is_cut_off;
 	json_decref(all->terms);
+	json_decref(all->primaries);
 	all->terms = json_deep_copy(terms);
+	all->primaries = json_deep_copy(primaries);
 	LIST_FOREACH (e, &all->entries, link) pass_suspicion(e);
 }
 
@@ -380,6 +389,7 @@ void searches_free(struct searches **all)
 	resolver_free(&(*all)->resolver);
 	json_decref((*all)->memory);
 	json_decref((*all)->terms);
+	json_decref((*all)->primaries);
 	free(*all);
 	*all = NULL;
 }

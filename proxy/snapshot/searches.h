@@ -49,10 +49,11 @@ bool searches_have_news(const struct searches *all, const char *pool, uint64_t s
 void searches_recheck(struct searches *all, uint64_t id);
 /* Passes the agent's knowledge to each search. With that knowledge, a search can detect that
  * another primary may have been promoted on the far side of a network partition (primary_search.h).
- * `is_cut_off` means that the agent has lost contact with the fleet. `terms` has each server's term
- * as the agent knows it, in the form {POOL: {SERVER: TERM}}. If `terms` has another form, no term
- * counts as known. */
-void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms);
+ * `is_cut_off` means that the agent has lost contact with the fleet. `terms` and `primaries`
+ * describe the primaries that the tree names, as in the method `agent.state`. If they have another
+ * form, no primary counts as known. */
+void searches_hear_agent(struct searches *all, bool is_cut_off, const json_t *terms,
+			 const json_t *primaries);
 /* True when every search has settled, and `on_change` has been called. */
 bool searches_are_settled(const struct searches *all);
 

@@ -361,7 +361,8 @@ static enum err control_agent_state(void *ctx, const json_t *params, json_t **re
 		control_refuse(where_out, "$.cut_off", "true or false");
 		return ERR_INVALID;
 	}
-	searches_hear_agent(p->searches, json_is_true(cut_off), json_object_get(params, "terms"));
+	searches_hear_agent(p->searches, json_is_true(cut_off), json_object_get(params, "terms"),
+			    json_object_get(params, "primaries"));
 	json_t *origins = json_object_get(params, "origins");
 	if (json_is_object(origins)) {
 		json_decref(p->origins);

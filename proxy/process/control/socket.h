@@ -42,7 +42,7 @@ struct control_ops {
 	control_fn topology_change; /* "topology.change": the same for a part of a topology */
 	control_fn topology_show;   /* "topology.show"                                           */
 	control_fn lease_renew; /* \"lease.renew\"  {lease_ms}                                  */
-	control_fn agent_state; /* "agent.state"  {cut_off, terms, origins}                  */
+	control_fn agent_state; /* "agent.state"  {cut_off, terms, primaries, origins}       */
 	control_fn server_verdict; /* "server.verdict" {pool, address, cut_off} */
 	control_fn pool_show;	   /* "pool.show"    {pool}                                     */
 	control_fn server_show;	   /* "server.show"  {pool, server}                             */
