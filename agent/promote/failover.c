@@ -87,6 +87,15 @@ static bool is_wished(const struct server_case *c, const struct instance *instan
 	return c->has_wish && strcmp(c->wish.to, instance->address) == 0;
 }
 
+/* True if `last` has replica-priority 0, and `other` can be promoted instead at no risk. Equal
+ * progress counters are not enough for that, because some writes do not increment the counter. */
+static bool can_stand_in(const struct server_case *c, const struct instance *other,
+			 const struct instance *last)
+{
+	return last->view.is_last_choice && !other->view.is_last_choice && other->is_listed &&
+	       progress_surely_contains(c, other, last);
+}
+
 /* True if `a` is a better successor than `b`. Both must have proof. The operator's choice wins.
  * Otherwise prefer the instance that is further ahead, because the other followers can replicate
  * from it without a full sync. */
@@ -94,6 +103,7 @@ static bool is_better(const struct server_case *c, const struct instance *a,
 		      const struct instance *b)
 {
 	if (is_wished(c, a) || is_wished(c, b)) return is_wished(c, a);
+	if (can_stand_in(c, a, b) || can_stand_in(c, b, a)) return can_stand_in(c, a, b);
 	const bool follows = case_is_follower(c, a);
 	const int order = progress_rank(c, a, b);
 	/* Prefer a follower. But with `write_copies: 1`, prefer the instance with newer data, even

@@ -78,9 +78,11 @@ bool new_term_prefers(const struct instance *a, const struct instance *b)
 {
 	if (!b) return true;
 	if (a->is_listed != b->is_listed) return a->is_listed;
+	if (a->view.is_last_choice != b->view.is_last_choice) return b->view.is_last_choice;
 	/* Prefer the older version. A newer Redis can replicate from an older one, but not the
 	 * other way round. */
 	if (a->view.traits.version != b->view.traits.version)
 		return a->view.traits.version < b->view.traits.version;
-	return a->rack_rank < b->rack_rank;
+	if (a->rack_rank != b->rack_rank) return a->rack_rank < b->rack_rank;
+	return a->view.priority < b->view.priority;
 }

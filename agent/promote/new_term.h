@@ -26,7 +26,9 @@ void new_term_keep_follower(struct primary_record *record, const struct instance
 /* Call it if another instance is about to become a replica of the new primary. For a short time,
  * writes then wait for that replica, instead of being acknowledged by the primary alone. */
 void new_term_expect_replica(struct server_case *c);
-/* True if `a` is a better primary than `b`, given that both have the same data. `b` may be NULL. */
+/* True if `a` is a better primary than `b`, given that both have the same data. `b` may be NULL.
+ * In this order, it prefers: a listed instance, a replica-priority other than 0, the older version,
+ * the earlier rack of `primary_racks`, and the lower replica-priority. */
 bool new_term_prefers(const struct instance *a, const struct instance *b);
 
 #endif

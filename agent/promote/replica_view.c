@@ -209,6 +209,8 @@ void replica_view_read_config(struct replica_view *v, struct slice reply)
 		if (is(name, "min-replicas-to-write")) slice_number(value, &v->min_replicas);
 		if (is(name, "min-replicas-max-lag")) slice_number(value, &v->max_lag_s);
 		if (is(name, "databases")) slice_number(value, &v->traits.database_count);
+		if (is(name, "replica-priority") && slice_number(value, &v->priority))
+			v->is_last_choice = v->priority == 0;
 		if (is(name, "repl-diskless-load"))
 			v->flushes_before_load = contains(value, "flush");
 		if (is(name, "save") && value.n > 0) v->has_save_points = v->traits.persists = true;

@@ -105,6 +105,9 @@ struct replica_view {
 
 	/* From CONFIG GET. */
 	uint64_t min_replicas, max_lag_s;
+	uint64_t
+	    priority; /* replica-priority; INFO omits it for a replica that restarts as a master */
+	bool is_last_choice; /* the priority is 0 */
 	/* the instance deletes its data before it loads a full sync, so an aborted sync leaves it
 	 * empty */
 	bool flushes_before_load;

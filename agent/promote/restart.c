@@ -66,7 +66,8 @@ static bool wins_tie(const struct server_case *c, const struct instance *a,
 {
 	if (case_is_follower(c, a) != case_is_follower(c, b)) return case_is_follower(c, a);
 	if (a == case_primary(c) || b == case_primary(c)) return a == case_primary(c);
-	return new_term_prefers(a, b);
+	const int order = progress_rank(c, a, b);
+	return order != 0 ? order > 0 : new_term_prefers(a, b);
 }
 
 const struct instance *restart_leader(const struct server_case *c)

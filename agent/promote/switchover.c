@@ -49,7 +49,8 @@ static bool can_take_over(const struct server_case *c, const struct instance *in
 
 /* Returns the best follower that is in sync, or NULL. If `address` is not "", only that instance is
  * considered. If the last switchover failed, its target is chosen only if no other follower
- * qualifies. */
+ * qualifies. A follower with replica-priority 0 comes even after that target, unless the primary
+ * refuses writes and must be replaced soon. */
 static struct instance *choose_target(const struct server_case *c, const char *address,
 				      uint64_t age_us)
 {
@@ -61,7 +62,22 @@ static struct instance *choose_target(const struct server_case *c, const char *a
 		if (instance_is(instance, c->memory.switchover.target.process)) failed = instance;
 		else if (new_term_prefers(instance, best)) best = instance;
 	}
-	return best ? best : failed;
+	if (!best || !failed) return best ? best : failed;
+	const bool is_urgent = replica_view_refuses_writes(&case_primary(c)->view);
+	return best->view.is_last_choice && !failed->view.is_last_choice && !is_urgent ? failed
+										       : best;
+}
+
+/* Followers are polled one by one, so a better follower may be found in sync a moment later. */
+static bool has_better_follower(const struct server_case *c, const struct instance *target)
+{
+	for (uint32_t i = 0; i < c->instance_count; i++) {
+		const struct instance *instance = c->instances[i];
+		if (case_follows_as(c, instance, FOLLOWER_ACTIVE) &&
+		    new_term_prefers(instance, target))
+			return true;
+	}
+	return false;
 }
 
 static bool start(struct server_case *c, const struct instance *target, struct step *out)
@@ -85,10 +101,13 @@ static bool begin_for_wish(struct server_case *c, struct step *out)
 	if (named && named->is_answering && !fitness_check(c, case_primary(c), named, why))
 		return step_refuse(out, "%.100s %.450s", to, why);
 	const struct instance *target = choose_target(c, to, IN_SYNC_US);
-	if (target) return start(c, target, out);
 	if (h->wanted_us == 0) h->wanted_us = c->now_us;
+	if (target && (named || !has_better_follower(c, target) ||
+		       c->now_us >= h->wanted_us + case_stale_us(c)))
+		return start(c, target, out);
 	case_hurry(c, TARGET_POLL_MS);
-	if (c->record.follower_count > 0 && c->now_us < h->wanted_us + PATIENCE_US) return false;
+	if (target || (c->record.follower_count > 0 && c->now_us < h->wanted_us + PATIENCE_US))
+		return false;
 	h->wanted_us = 0;
 	if (to[0]) return step_refuse(out, "%s is not in sync with the primary", to);
 	return step_refuse(out, "no replica is in sync with the primary");
@@ -120,6 +139,7 @@ static void explain_broken_disk(struct server_case *c, const struct instance *ta
 bool switchover_begin(struct server_case *c, struct step *out)
 {
 	if (c->has_wish) return begin_for_wish(c, out);
+	c->memory.switchover.wanted_us = 0;
 	const struct instance *primary = case_primary(c);
 	const struct case_memory *n = &c->memory;
 	const struct instance *target = choose_target(c, "", case_stale_us(c));
@@ -130,10 +150,11 @@ bool switchover_begin(struct server_case *c, struct step *out)
 	if (!target ||
 	    (n->switchover.failed_us != 0 && c->now_us < n->switchover.failed_us + retry_us))
 		return false;
-	const bool leads_back = primary->rack_rank == RACK_NOT_PREFERRED &&
-				target->rack_rank != RACK_NOT_PREFERRED && n->protected_us != 0 &&
-				c->now_us >= n->protected_us + case_stale_us(c) &&
-				could_follow(c, primary, target);
+	const bool leads_back =
+	    primary->rack_rank == RACK_NOT_PREFERRED && target->rack_rank != RACK_NOT_PREFERRED &&
+	    (!target->view.is_last_choice || primary->view.is_last_choice) &&
+	    n->protected_us != 0 && c->now_us >= n->protected_us + case_stale_us(c) &&
+	    could_follow(c, primary, target);
 	if (primary->is_listed && !(c->settings.is_automatic && (is_sick || leads_back)))
 		return false;
 	case_hurry(c, TARGET_POLL_MS);

@@ -63,7 +63,7 @@ static void check_instance(struct fit *f, const struct exchange *e)
 	if (redis_info_is(info, "slave_priority", "0"))
 		out_note(
 		    "warning: %s has replica-priority 0, but the coordinator promotes it if no "
-		    "other replica has every write. 'primary_racks' makes it the last choice",
+		    "other replica has every write",
 		    e->address);
 	for (struct info_database db; redis_info_next_database(&info, &db);)
 		if (db.number != f->pool->redis_db) check_database(f, db.number);

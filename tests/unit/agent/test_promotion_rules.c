@@ -513,6 +513,90 @@ START_TEST(test_no_advice_passes_over_an_instance_with_more_that_forbids_a_comma
 }
 END_TEST
 
+static void set_priority(struct instance *instance, uint64_t priority)
+{
+	instance->view.priority = priority;
+	instance->view.is_last_choice = priority == 0;
+}
+
+static const struct {
+	uint64_t priority, offset;
+	uint32_t version, rack_rank;
+	bool wins; /* against priority 100, offset 100, version 7002 and rank 1 */
+} rivals[] = {
+	{ 0, 100, 7000, 0, false },  { 0, 101, 7002, 1, true },	   { 200, 100, 7000, 2, true },
+	{ 200, 100, 7002, 0, true }, { 200, 100, 7002, 1, false }, { 1, 100, 7002, 1, true },
+	{ 1, 100, 7002, 2, false },  { 1, 100, 7004, 0, false },   { 1, 99, 7002, 1, false },
+};
+
+START_TEST(test_successors_rank_by_data_priority_0_version_rack_and_priority)
+{
+	struct instance *rival = _i % 2 ? b : d, *usual = _i % 2 ? d : b;
+	fail_primary();
+	set_priority(usual, 100);
+	usual->view.traits.version = 7002;
+	usual->rack_rank = 1;
+	set_priority(rival, rivals[_i / 2].priority);
+	rival->view.role.offset = rivals[_i / 2].offset;
+	rival->view.traits.version = rivals[_i / 2].version;
+	rival->rack_rank = rivals[_i / 2].rack_rank;
+	for (int i = 0; i < 3; i++) next();
+	expect_promotion(rivals[_i / 2].wins ? rival : usual);
+}
+END_TEST
+
+/* The primary has restarted. 0: its counter equals theirs. 1: its counter is higher. */
+START_TEST(test_only_sure_proof_passes_over_priority_0)
+{
+	set_priority(b, 0);
+	set_priority(d, 0);
+	restart(a, _i);
+	for (int i = 0; i < 4; i++) next();
+	ck_assert_str_eq(c.record.primary.process, _i ? "a2" : "b");
+	ck_assert_uint_eq(c.record.intact_since, 0);
+}
+END_TEST
+
+START_TEST(test_no_priority_beats_a_higher_offset_after_a_restart)
+{
+	c.record.alone = true;
+	restart(a, -1);
+	set_priority(d, 0);
+	d->view.role.offset++;
+	for (int i = 0; i < 3; i++) next();
+	expect_promotion(d);
+}
+END_TEST
+
+/* d is behind. 0: it catches up. 1: it does not. */
+START_TEST(test_a_planned_promotion_waits_for_the_better_follower)
+{
+	set_priority(b, 0);
+	a->view.role.offset = b->view.role.offset = 200;
+	pass(SECOND_US);
+	c.has_wish = true;
+	c.wish = (struct promotion_wish){ .process = "a" };
+	for (int i = 0; i < 3; i++) ck_assert_int_eq(next(), STEP_NONE);
+	if (_i == 0) d->view.role.offset = 200;
+	for (int i = 0; i < 10 && c.record.term == 1; i++) {
+		pass(SECOND_US / 2);
+		next();
+	}
+	ck_assert_str_eq(c.memory.switchover.target.process, _i ? "b" : "d");
+}
+END_TEST
+
+START_TEST(test_priority_0_comes_after_the_target_of_a_failed_promotion)
+{
+	set_priority(b, 0);
+	c.memory.switchover.target = instance_process_of(d);
+	c.has_wish = true;
+	c.wish = (struct promotion_wish){ .process = "a" };
+	expect(STEP_RECORD, NULL);
+	ck_assert_str_eq(c.memory.switchover.target.process, "d");
+}
+END_TEST
+
 START_TEST(test_in_a_tie_an_instance_that_has_not_restarted_leads)
 {
 	c.record.alone = true;
@@ -956,6 +1040,12 @@ int main(void)
 	tcase_add_loop_test(tc, test_the_replica_with_the_most_does_not_always_lead, 0, 6);
 	tcase_add_test(tc, test_no_advice_passes_over_an_instance_with_more_that_forbids_a_command);
 	tcase_add_test(tc, test_in_a_tie_an_instance_that_has_not_restarted_leads);
+	tcase_add_loop_test(tc, test_successors_rank_by_data_priority_0_version_rack_and_priority,
+			    0, 2 * sizeof(rivals) / sizeof(*rivals));
+	tcase_add_loop_test(tc, test_only_sure_proof_passes_over_priority_0, 0, 2);
+	tcase_add_test(tc, test_no_priority_beats_a_higher_offset_after_a_restart);
+	tcase_add_loop_test(tc, test_a_planned_promotion_waits_for_the_better_follower, 0, 2);
+	tcase_add_test(tc, test_priority_0_comes_after_the_target_of_a_failed_promotion);
 	tcase_add_loop_test(tc, test_a_busy_primary_gets_more_time, 0, 4);
 	tcase_add_loop_test(tc, test_a_useless_follower_stays_until_writes_wait_again, 0, 2);
 	tcase_add_loop_test(tc, test_silent_followers_keep_their_proof_if_two_copies_are_needed, 0,
