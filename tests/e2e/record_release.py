@@ -8,7 +8,7 @@ import contextlib
 import json
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from conftest import World
@@ -17,9 +17,10 @@ from harness.checkers import offered
 from harness.faults import netns
 from harness.pools.release import KEYS, RELEASES, Site, address
 from harness.pools.release_features import FeaturedSite
-from harness.pools.release_gutter import AWAY, GutteredSite, RestartingSite
+from harness.pools.release_gutter import AWAY, DefaultSite, GutteredSite
 from harness.pools.release_replicas import ReplicatedSite
 from harness.pools.release_single import SingleSite
+from harness.pools.release_split import SplittingSite
 
 
 @contextlib.contextmanager
@@ -104,11 +105,11 @@ def appended_changes(site: Site) -> object:
     return site.save()
 
 
-def pending_deletes(site: GutteredSite, names_path: Path, source: Path) -> object:
+def pending_deletes(site: GutteredSite, while_away: Callable[[], None] = lambda: None) -> object:
     """The servers of AWAY have missed changes. They return after the agent and the proxy died."""
     data = {name: site.servers[name].dump() for name in AWAY.values()}
     site.miss_changes()
-    write_names(names_path, site.names(), source)
+    while_away()
     site.agent.kill()
     site.proxy.kill()
     for name, keys in data.items():
@@ -116,26 +117,26 @@ def pending_deletes(site: GutteredSite, names_path: Path, source: Path) -> objec
     return site.save()
 
 
-def saved_deletes(site: RestartingSite) -> object:
-    """The servers of AWAY have missed changes. They return after the proxy has stopped."""
-    data = {name: site.servers[name].dump() for name in AWAY.values()}
-    site.miss_changes()
-    site.agent.kill()
-    site.proxy.stop()
-    assert site.saved_deletes.exists()
-    for name, keys in data.items():
-        site.servers[name].restart().load(keys)
-    return site.save()
-
-
-def record_format_7(folder: Path, programs: Path) -> None:
+def record_single_pools(folder: Path, source: Path, programs: Path) -> None:
     with netns.own_network(), running(programs, kind=SingleSite) as site:
         assert isinstance(site, SingleSite)
-        (folder / "single-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
+        write_names(folder / "single-names.txt", site.names(), source)
         write(folder / "single.json", site.save())
-    with running(programs, kind=RestartingSite) as site:
-        assert isinstance(site, RestartingSite)
-        write(folder / "saved-deletes.json", saved_deletes(site))
+    with netns.own_network(), running(programs, kind=SplittingSite) as site:
+        assert isinstance(site, SplittingSite)
+        site.split_up_to_the_fence()
+        write(folder / "split.json", site.save())
+
+
+def record_gutters(folder: Path, source: Path, programs: Path) -> None:
+    with running(programs, kind=GutteredSite) as site:
+        assert isinstance(site, GutteredSite)
+        names = site.names
+        write(folder / "gutter.json", pending_deletes(
+            site, lambda: write_names(folder / "gutter-names.txt", names(), source)))
+    with running(programs, kind=DefaultSite) as site:
+        assert isinstance(site, DefaultSite)
+        write(folder / "defaults.json", pending_deletes(site))
 
 
 def write(path: Path, document: object) -> None:
@@ -177,11 +178,8 @@ def main(name: str, source: Path, programs: Path) -> None:
         write_names(folder / "feature-names.txt", site.names(), source)
         site.miss_writes()
         write(folder / "features.json", site.save())
-    with running(programs, kind=GutteredSite) as site:
-        assert isinstance(site, GutteredSite)
-        saved = pending_deletes(site, folder / "gutter-names.txt", source)
-        write(folder / "gutter.json", saved)
-    record_format_7(folder, programs)
+    record_gutters(folder, source, programs)
+    record_single_pools(folder, source, programs)
 
 
 if __name__ == "__main__":

@@ -88,6 +88,10 @@ def json_of(site, command):
     return labelled(f"{command} --json", found)
 
 
+def backups(site):
+    return json_of(site, "backup orders saved") | json_of(site, "restore --verify saved")
+
+
 def documents(site):
     """The fields of everything that prints JSON, in a cluster at rest."""
     for pool, servers in (("new", ["m2"]), ("pages", POOLS["pages"])):
@@ -102,6 +106,7 @@ def documents(site):
                             ("twinring-agent", site.agent.config_path)):
         dump = json.loads(site.run(program, "-c", config, "--dump-config").stdout)
         names |= labelled(f"{config.name} --dump-config", fields(dump))
+    names |= backups(site)
     return (names | labelled("stats port", fields(site.proxy.stats()))
             | labelled("ready line of the proxy", site.proxy.ready)
             | labelled("ready line of the agent", site.agent.ready))

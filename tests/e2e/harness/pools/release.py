@@ -24,7 +24,7 @@ KEYS = [f"key{i}" for i in range(90)]
 POOLS = {"pages": ["m0", "m1"], "sessions": ["r0", "r1"], "orders": ["s0", "s1"], "limits": ["c0"]}
 JOINING = {"pages": "m2", "sessions": "r2", "orders": "s2"}
 # The files and folders that the programs write.
-WRITTEN = ["tree", "host1.state", "host1.run/proxy1.sock.topology*", "deletes"]
+WRITTEN = ["tree", "host1.state", "host1.run/proxy1.sock.topology*", "deletes", "backup"]
 
 
 def address(server):

@@ -24,6 +24,7 @@ class GutteredSite(Site):
     """The proxy has a `spool` folder. Probes are off: an ejection would hide the gutter."""
 
     listeners = list(PROTOCOLS)
+    options: dict[str, Any] = {"timeout_ms": 5000, "gutter_ms": GUTTER_MS}
     redis_options = {"broadcast_scripts": True}
 
     def __init__(self, world: Any, programs: Path = env.PROXY.parent) -> None:
@@ -39,9 +40,8 @@ class GutteredSite(Site):
         self.ctl("init")
         for pool, protocol in PROTOCOLS.items():
             (self.dir / "spec.yml").write_text(yaml.safe_dump({
-                "protocol": protocol, "mode": "cache", "hash": "md5", "timeout_ms": 5000,
-                "gutter_ms": GUTTER_MS, "health": {"probe": "none"},
-                **(self.redis_options if protocol == "redis" else {}),
+                "protocol": protocol, "mode": "cache", "hash": "md5", "health": {"probe": "none"},
+                **self.options, **(self.redis_options if protocol == "redis" else {}),
                 "servers": [f"{address(name)}:1 {name}" for name in POOLS[pool]]}))
             self.ctl("pool", "apply", pool, "--from", "spec.yml")
         self.agent.launch()
@@ -96,3 +96,14 @@ class RestartingSite(GutteredSite):
         super().__init__(world, programs)
         self.proxy.proxy_options = {}
         self.saved_deletes = self.agent.run_dir / "proxy1.sock.topology.deletes"
+
+
+class DefaultSite(GutteredSite):
+    """As of 0.7.0. The specs state no option, and the proxy has no `spool` folder."""
+
+    options: dict[str, Any] = {}
+    redis_options: dict[str, bool] = {}
+
+    def __init__(self, world: Any, programs: Path = env.PROXY.parent) -> None:
+        super().__init__(world, programs)
+        self.proxy.proxy_options = {}
