@@ -2,7 +2,7 @@
 MODE    ?= release
 B       := build/$(MODE)
 PREFIX  ?= /usr/local
-VERSION := 0.7.0
+VERSION := 0.8.0
 
 CFLAGS ?= -O2 -g
 # Where the default compiler is older, the new one has its version in its name.

@@ -10,8 +10,7 @@ static void on_written(void *ctx, enum store_rc rc, const struct store_stat *sta
 }
 
 /* The coordinator creates the node, and empties it after each ping. An agent deletes the node when
- * it stops being the coordinator. The next coordinator may run an older release, which ignores
- * pings. If the node remained, that coordinator would seem dead. */
+ * it stops being the coordinator. So the node exists only while an agent answers pings. */
 static void on_read(void *ctx, enum store_rc rc, struct slice data, const struct store_stat *stat)
 {
 	const struct ping *p = ctx;

@@ -125,8 +125,7 @@ static void update_reports(struct cut_off *c)
 
 enum finding { FINDING_UNREAD, FINDING_NO, FINDING_YES };
 
-static enum finding host_uses(struct cut_off *c, const char *agent, const char *pool,
-			      bool is_behind_routes)
+static enum finding host_uses(struct cut_off *c, const char *agent, const char *pool)
 {
 	char path[STORE_PATH_MAX];
 	snprintf(path, sizeof(path), "agents/%.255s", agent);
@@ -135,7 +134,7 @@ static enum finding host_uses(struct cut_off *c, const char *agent, const char *
 	struct arena a = { 0 };
 	const struct host_status host =
 	    host_status_read(&a, arena_hold(&a, json_loadb(node->data.p, node->data.n, 0, NULL)));
-	const bool uses = host_may_use(&host, pool, is_behind_routes) || host_exports(&host, pool);
+	const bool uses = host_may_use(&host, pool) || host_exports(&host, pool);
 	arena_fini(&a);
 	return uses ? FINDING_YES : FINDING_NO;
 }
@@ -148,8 +147,7 @@ static enum finding is_minority(struct cut_off *c, const struct own_report *r)
 	char path[STORE_PATH_MAX];
 	pool_path(path, r->pool, OUTAGES_FOLDER);
 	const struct mirror_node *live = mirror_list(c->mirror, "live");
-	const enum finding is_direct = host_uses(c, own, r->pool, false);
-	if (live->state == MIRROR_PENDING || is_direct == FINDING_UNREAD) return FINDING_UNREAD;
+	if (live->state == MIRROR_PENDING) return FINDING_UNREAD;
 	json_t *all = outage_reports(mirror_list(c->mirror, path));
 	const json_t *hosts = json_object_get(all, r->tag.text);
 	const size_t reporting = json_object_size(hosts) + !json_object_get(hosts, own);
@@ -157,7 +155,7 @@ static enum finding is_minority(struct cut_off *c, const struct own_report *r)
 	for (uint32_t i = 0; i < live->count && others + unread < reporting; i++) {
 		const char *agent = live->names[i];
 		if (json_object_get(hosts, agent) || strcmp(agent, own) == 0) continue;
-		const enum finding uses = host_uses(c, agent, r->pool, is_direct == FINDING_NO);
+		const enum finding uses = host_uses(c, agent, r->pool);
 		others += uses == FINDING_YES;
 		unread += uses == FINDING_UNREAD;
 	}

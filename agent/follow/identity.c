@@ -13,7 +13,6 @@
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/model/pool/ring_body.h"
 
 enum {
 	RANDOM_CHARS = 32,
@@ -97,8 +96,6 @@ static void identity_register_unnamed(struct agent_identity *i)
 	json_t *doc =
 	    json_pack("{s:s, s:s, s:s, s:s, s:[]}", "host", c->host, "rack", c->rack ? c->rack : "",
 		      "version", TWINRING_VERSION, "problem", i->problem, "proxies");
-	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
-	json_object_set_new(doc, "final_dot", json_true());
 	char *text = json_text_take(doc, JSON_COMPACT | JSON_SORT_KEYS);
 	unnamed_path(i, "agents", path);
 	keeper_set(i->keeper, path, slice_of(text), false);

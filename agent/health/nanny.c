@@ -311,7 +311,6 @@ static void server_vote(const struct probed_server *ps, bool changed, bool resta
 		.is_untested = ps->is_untested,
 		.is_brief = ps->is_brief,
 		.is_certain = ps->is_certain,
-		.is_redis = ps->owner->pool.health.probe == PROBE_REDIS,
 		.changed = changed,
 		.restarted = restarted,
 		.process = ps->lacks_info ? "unknown" : ps->incarnation,

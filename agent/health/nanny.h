@@ -66,7 +66,6 @@ struct nanny_vote {
 	bool is_untested; /* it is ejected, and no probe has failed yet */
 	bool is_brief;	  /* it is bad only for a silence below gutter_ms, or timeout_ms */
 	bool is_certain;  /* it has restarted in such a silence, which newer nannies cannot know */
-	bool is_redis;	  /* it gets Redis probes */
 	bool refuses;	  /* it is bad, and has refused connections since it was good */
 	bool answers;	  /* the last probe was good, as after a restart */
 	bool changed;	  /* `bad` differs from that of the last vote */

@@ -46,9 +46,7 @@ static void voter_on_vote(void *ctx, const struct nanny_vote *v)
 				json_sprintf("%.280s:%u", v->host, v->port), "since",
 				(json_int_t)v->since_ms, "refuses", v->refuses, "presumed",
 				v->is_presumed, "untested", v->is_untested);
-	/* An older coordinator would honor "brief" also while a Redis fails its clients. */
-	if (v->is_brief)
-		json_object_set_new(doc, v->is_redis ? "brief_redis" : "brief", json_true());
+	if (v->is_brief) json_object_set_new(doc, "brief", json_true());
 	if (v->answers) json_object_set_new(doc, "answers", json_true());
 	if (v->is_certain) json_object_set_new(doc, "certain", json_true());
 	char *text = doc ? json_dumps(doc, JSON_COMPACT) : NULL;

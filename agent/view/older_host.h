@@ -16,7 +16,7 @@
 #include "common/model/status/host_status.h"
 
 /* The oldest release that has all features and defaults of this one. */
-#define OLDER_HOST_NEEDS "0.7.0"
+#define OLDER_HOST_NEEDS "0.8.0"
 
 enum older_host_kind {
 	OLDER_HOST_NONE,
@@ -26,7 +26,7 @@ enum older_host_kind {
 
 struct older_host {
 	enum older_host_kind kind;
-	char text[140]; /* "proxy a.sock of agent web1 runs 0.6.0" */
+	char text[140]; /* "proxy a.sock of agent web1 runs 0.7.0" */
 };
 
 /* Check one more host. *found keeps the first program of the highest kind. */
@@ -38,10 +38,5 @@ enum store_rc older_host_read(struct store_client *c, struct older_host *found_o
  * upgrade. `in_force` is NULL for a new pool. */
 bool older_host_allows(const struct older_host *found, const struct spec *wanted,
 		       const struct pool_spec *in_force, struct err_at *why_out);
-
-/* While a host is older, the options that `wanted` omits keep their values in force. No default
- * enters the ring that such a host cannot parse. `in_force` and `policy` may be NULL. */
-void older_host_hold_defaults(const struct older_host *found, struct spec *wanted,
-			      const struct pool_spec *in_force, const struct spec *policy);
 
 #endif

@@ -181,6 +181,19 @@ static struct server_votes read_votes(struct store_client *c, struct arena *a, c
 
 /* --- one pool ------------------------------------------------------------------------------ */
 
+static void warn_of_kept_transactions(struct arena *a, const struct pool_view *v,
+				      struct pool_status *p)
+{
+	if (v->spec == NULL || !v->spec->has_default_transactions) return;
+	const enum transactions kept = v->spec->pool->transactions;
+	if (kept == TRANSACTIONS_UNSAID || kept == TRANSACTIONS_ATOMIC) return;
+	texts_printf(a, &p->warnings,
+		     "the spec omits 'transactions', so the pool keeps the value %s. Clients can "
+		     "see half of a MULTI whose keys are on several servers",
+		     transactions_name(kept));
+	texts_printf(a, &p->warnings, "%s", ADVISE(STATE_TRANSACTIONS, .pool = v->name));
+}
+
 /* What the pool's own nodes say. */
 static void add_pool(struct store_client *c, const struct pool_view *v, struct fleet_status *f,
 		     json_t *deregistered_at)
@@ -210,6 +223,7 @@ static void add_pool(struct store_client *c, const struct pool_view *v, struct f
 	}
 	if (v->state_node.rc == STORE_NO_NODE && view_lacks_init(c))
 		texts_printf(a, &p->warnings, "%s", ADVISE(INIT_LATE, 0));
+	warn_of_kept_transactions(a, v, p);
 	add_ejected(c, a, v, p);
 	p->tree.votes = read_votes(c, a, v->name, "votes");
 	p->tree.suspects = read_votes(c, a, v->name, "suspects");

@@ -133,7 +133,7 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 	if (parts & VIEW_SPEC) view_parse_spec(c, out);
 	const bool has_dns = view_has_dns(out);
 	if ((parts & VIEW_STATE) || has_dns) view_parse_state(c, out);
-	if (has_dns) view_complete_spec(out, out->spec);
+	if (out->spec != NULL) view_complete_spec(out, out->spec);
 	if (view_spec_is_applied(out)) spec_keep_values(out->spec, view_goal(out), NULL);
 	if ((parts & VIEW_STATUS) && nodes[2].rc == STORE_OK)
 		out->status = json_loadb(nodes[2].data, nodes[2].n, JSON_REJECT_DUPLICATES, NULL);
@@ -171,6 +171,7 @@ bool view_has_dns(const struct pool_view *v)
 
 void view_complete_spec(const struct pool_view *v, struct spec *spec)
 {
+	spec_keep_transactions(spec, view_goal(v));
 	if (dns_source_name(&spec->dns) != NULL && view_goal(v) != NULL)
 		spec_set_servers(spec, server_set_of(view_goal(v)));
 }

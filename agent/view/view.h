@@ -70,7 +70,8 @@ bool view_spec_is_in_force(const struct pool_view *v);
 bool view_spec_is_applied(const struct pool_view *v);
 /* True if the spec is valid, and has the option `dns`. */
 bool view_has_dns(const struct pool_view *v);
-/* If `spec` has `dns`, give it the servers of view_goal(), if those are known. */
+/* Give `spec` what it inherits from view_goal(): an omitted `transactions`, and with `dns` the
+ * servers. */
 void view_complete_spec(const struct pool_view *v, struct spec *spec);
 /* The ring of it with the ejections of the state, or without. ERR_UNKNOWN_NAME: there is none. */
 enum view_ejected { VIEW_EJECTED, VIEW_WHOLE };

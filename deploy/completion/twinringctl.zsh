@@ -125,8 +125,8 @@ _twinringctl_command() {
 	('pool list') kind=none options=(
 	) ;;
 	('pool show') kind=pool options=(
-	'--effective[as JSON, with the value in force of every omitted option]'
-	'-e[as JSON, with the value in force of every omitted option]'
+	'--effective[as a JSON spec that states the active values of omitted options]'
+	'-e[as a JSON spec that states the active values of omitted options]'
 	) ;;
 	('pool history') kind=pool options=(
 	) ;;

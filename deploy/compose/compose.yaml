@@ -14,7 +14,7 @@ x-redis: &redis
   command: [redis-server, --appendonly, "yes", --protected-mode, "no", --replicaof, 127.0.0.1, "0"]
 
 x-twinring: &twinring
-  image: twinring:0.7.0
+  image: twinring:0.8.0
   pull_policy: never                # the service `pools` builds it
   environment:
     TWINRING_SOURCE: &source zk:zookeeper:2181/twinring
@@ -37,7 +37,7 @@ services:
 
   # Writes the pools, and ends.
   pools:
-    image: twinring:0.7.0
+    image: twinring:0.8.0
     build: {context: ../.., dockerfile: deploy/container/Dockerfile}
     depends_on: [zookeeper, memcached1, memcached2, memcached3, redis1, redis2, redis3]
     environment:

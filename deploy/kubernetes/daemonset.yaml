@@ -57,7 +57,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: docker.io/library/twinring:0.7.0
+          image: docker.io/library/twinring:0.8.0
           command: [twinring-proxy, -c, /etc/twinring/proxy.yml]
           ports:
             - {name: memcache, containerPort: 11211}
@@ -79,7 +79,7 @@ spec:
             - {name: config, mountPath: /etc/twinring, readOnly: true}
             - {name: run, mountPath: /run/twinring}
         - name: agent
-          image: docker.io/library/twinring:0.7.0
+          image: docker.io/library/twinring:0.8.0
           command: [twinring-agent, -c, /etc/twinring/agent.yml,
                     "--source=$(TWINRING_SOURCE)", "--id=$(POD_NAME)"]
           env:

@@ -36,7 +36,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: proxy
-          image: docker.io/library/twinring:0.7.0
+          image: docker.io/library/twinring:0.8.0
           command: [twinring-proxy, -c, /etc/twinring/proxy.yml]
           ports:
             - {name: proxy-metrics, containerPort: 9150}

@@ -370,15 +370,6 @@ void takeover_stop_both(struct proxy *p)
 	takeover_send(p->takeover->fd, json_pack("{s:b}", "stop", 1), (struct slice){ 0 }, -1);
 }
 
-/* An older program would serve such a client by its listener's route. It gets an address on which
- * it does not listen, and so closes the client. */
-static void takeover_pack_side_route(json_t *head, const char *address, int side_route)
-{
-	json_object_set_new(head, "side_route", json_integer(side_route));
-	json_object_set_new(head, "side_client", json_string(address));
-	json_object_set_new(head, "client", json_string("a side route"));
-}
-
 void takeover_client(struct proxy *p, struct moved_client *m)
 {
 	static const struct session_names unnamed = { 0 };
@@ -405,7 +396,7 @@ void takeover_client(struct proxy *p, struct moved_client *m)
 	if (head && m->move_token)
 		json_object_set_new(head, "move_token", json_integer((json_int_t)m->move_token));
 	if (head && m->session.side_route)
-		takeover_pack_side_route(head, address, m->session.side_route);
+		json_object_set_new(head, "side_route", json_integer(m->session.side_route));
 	t->lost = !head || !takeover_send(t->fd, head, (struct slice){ m->bytes, m->n }, m->fd);
 	if (t->lost)
 		log_error("the new process takes no clients (%s): those that are left are closed",
@@ -474,6 +465,7 @@ static void takeover_on_old(int fd, short what, void *owner)
 		int client;
 		bool gone;
 		json_t *head = takeover_receive(fd, false, room, &bytes, &client, &gone);
+		/* A process of 0.7.0 has the address of a side route's client in `side_client`. */
 		const char *key = json_object_get(head, "side_client") ? "side_client" : "client";
 		const char *address = json_string_value(json_object_get(head, key));
 		const char *pool = json_string_value(json_object_get(head, "pool"));

@@ -18,13 +18,12 @@ sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("chaos
 from cache_application import describe, write_histories  # noqa: E402
 from cache_site import PROTOCOLS, knows_gutter  # noqa: E402
 from harness.faults.netns import own_network  # noqa: E402
-from harness.processes.last_release import programs_of  # noqa: E402
 from life_application import WORKLOADS, ConcurrentApplication  # noqa: E402
 from life_report import Results, report  # noqa: E402
 from life_result import Result, Row, count, load, save  # noqa: E402
 from life_sessions import ActiveUsers, IdleUsers, LockSeekers  # noqa: E402
 from life_stories import STORIES, Story, with_deaths  # noqa: E402
-from life_systems import OURS, RELEASE, SYSTEMS  # noqa: E402
+from life_systems import OURS, SYSTEMS  # noqa: E402
 
 CPUS = sorted(os.sched_getaffinity(0))
 # A start keeps a CPU busy, above all that of ZooKeeper. More at once would disturb the other runs.
@@ -54,8 +53,7 @@ def play(args: argparse.Namespace, folder: Path, cpu: int, row: Row, system: str
     try:
         with STARTING[cpu]:
             site = SYSTEMS[system](folder, row.protocol)
-            site.start(args.release if system == RELEASE else args.build,
-                       args.set if system in OURS else [])
+            site.start(args.build, args.set if system in OURS else [])
             application = ConcurrentApplication(site, row.workload, plot, args.seed)
             active, idle = ActiveUsers(site, plot.seconds, args.seed), IdleUsers(site)
             seekers = LockSeekers(site, plot.seconds, args.seed)
@@ -108,7 +106,6 @@ def needs_run(args: argparse.Namespace, row: Row, system: str) -> bool:
 
 def run_all(args: argparse.Namespace, runs: list[tuple[Row, str]]) -> None:
     systems = {system for _, system in runs}
-    args.release = programs_of(RELEASE) if RELEASE in systems else None
     if systems.intersection(OURS) and not knows_gutter(args.build):
         print(f"The programs in {args.build} do not know `gutter_ms`: no system has a gutter.")
     print(f"{len(runs)} runs, {args.jobs} at a time", file=sys.stderr, flush=True)

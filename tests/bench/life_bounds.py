@@ -5,7 +5,6 @@ from typing import NamedTuple
 
 from life_result import Result, Row
 from life_stories import STORIES
-from life_systems import RELEASE
 
 STALE_MAX, LAST_STALE_MAX_S = 10, 2
 DATABASE_FACTOR = {"even": 1.5, "zipf": 1.25}
@@ -22,14 +21,15 @@ class Bound(NamedTuple):
 
 
 def with_gutter(row: Row, we: Result, peers: dict[str, Result]) -> Iterator[Bound]:
-    nutcracker, plain, release = peers.get("nutcracker"), peers.get("plain"), peers.get(RELEASE)
+    nutcracker, plain = peers.get("nutcracker"), peers.get("plain")
     plot = STORIES[row.story]
     # nutcracker fails fewer requests than plain servers, but grants locks twice and reads stale.
     yield Bound("all failed", we.all_failed(),
                 max(nutcracker.all_failed(), plain.all_failed()) if nutcracker and plain else None)
     if plot.hosts_disagree:
         yield Bound("stale when cut off", we.stale_when_cut_off, 0)
-        yield Bound("stale", we.stale, max(STALE_MAX, release.stale) if release else None)
+        control = peers.get("no-gutter")
+        yield Bound("stale", we.stale, max(STALE_MAX, control.stale) if control else None)
     else:
         yield Bound("stale", we.stale - we.stale_while_down, STALE_MAX)
         yield Bound("last stale, s", we.last_stale_s or 0, LAST_STALE_MAX_S)
@@ -38,8 +38,7 @@ def with_gutter(row: Row, we: Result, peers: dict[str, Result]) -> Iterator[Boun
     if plot.is_short:
         yield Bound("kept lost", we.kept_lost, 0)
         yield Bound("granted twice", we.granted_twice, 0)
-    # A memcached client that hangs up starts the gutter for all clients of its proxy.
-    if plot.is_stall and (plot.is_patient or row.protocol == "redis"):
+    if plot.is_stall:
         yield Bound("active lost", we.active_lost, 0)
 
 

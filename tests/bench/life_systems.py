@@ -159,8 +159,6 @@ class Plain(OwnFiles):
 
 
 System = Fleet | Alone | Nutcracker | Plain
-RELEASE = "0.4.0"  # the last one without a gutter
 OURS = ("default", "no-gutter", "alone")  # these run the programs and options under test
 SYSTEMS: dict[str, type[System]] = {"default": Fleet, "no-gutter": FleetWithoutGutter,
-                                    "alone": Alone, RELEASE: Fleet, "nutcracker": Nutcracker,
-                                    "plain": Plain}
+                                    "alone": Alone, "nutcracker": Nutcracker, "plain": Plain}

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from harness.env import ROOT
-from harness.processes.last_release import COMMITS, LAST_VERSION
+from harness.processes.last_release import LAST_COMMIT
 from kubelab.settings import DEFAULT_BUILD, DEFAULT_PROGRAMS
 from release import CHART
 
@@ -141,7 +141,7 @@ def test_reused_values_of_the_last_release_give_the_same_objects(tmp_path):
     changed since then are stated here."""
     old = shutil.copytree(CHART, tmp_path / "chart")
     (old / "values.yaml").write_bytes(subprocess.check_output(
-        ["git", "-C", ROOT, "show", f"{COMMITS[LAST_VERSION]}:deploy/helm/twinring/values.yaml"]))
+        ["git", "-C", ROOT, "show", f"{LAST_COMMIT}:deploy/helm/twinring/values.yaml"]))
     values = {**SHOP, "zookeeper": {"existingSecret": "mine", "image": "z"},
               "image": {"repository": "t"}, "memcached": {"image": "m"}, "redis": {"image": "r"},
               "proxy": {"ownNodeOnly": True}}

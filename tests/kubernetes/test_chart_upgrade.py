@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import LAST_VERSION, released_programs
 from release import NAME, Release
 
 VALUES = {"pools": {"shop": {"type": "redis", "port": 6379}}, "memcached": {"minReadySeconds": 10}}
@@ -11,7 +11,7 @@ VALUES = {"pools": {"shop": {"type": "redis", "port": 6379}}, "memcached": {"min
 @pytest.mark.lab(dns_ttl=5)
 @pytest.mark.parametrize("reuses", [False, True], ids=["values", "reuse-values"])
 def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
-    old_chart = programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring"
+    old_chart = released_programs().parents[1] / "deploy/helm/twinring"
     old = Release(lab, chart=old_chart).apply(VALUES, "--set=priorityClass.create=true")
     old.wait_ring(3)
     assert LAST_VERSION in old.ctl("--version")
@@ -35,7 +35,7 @@ def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
 @pytest.mark.lab(dns_ttl=2)
 def test_a_rollback_takes_a_password_away(lab):
     values = {"zookeeper": {"replicas": 1}, "pools": {"cache": None, **VALUES["pools"]}}
-    old_chart = programs_of(LAST_VERSION).parents[1] / "deploy/helm/twinring"
+    old_chart = released_programs().parents[1] / "deploy/helm/twinring"
     Release(lab, chart=old_chart).apply(values)
     lab.run("redis-cli", "-h", NAME, "SET", "order", "paid")
     lab.kubectl("create", "secret", "generic", "shop", "--from-literal=password=word")

@@ -272,9 +272,7 @@ static struct spec *read_stand_in(struct managed_pool *mp, const struct mirror_n
 	struct spec *spec = parse_policy(mp, node->data, "spec");
 	if (!spec_can_stand_in(mp, spec, node->stat.mzxid)) spec_free(&spec);
 	if (spec && spec->mode_assumed && !mp->state.policy[0]) spec->mode = MODE_CACHE;
-	/* Only a policy tells which defaults the ring has. Older hosts can parse these. */
-	const struct older_host unknown = { .kind = OLDER_HOST_FOUND };
-	if (spec) older_host_hold_defaults(&unknown, spec, mp->body ? mp->body->pools : NULL, NULL);
+	if (spec && mp->body) spec_keep_values(spec, mp->body->pools, NULL);
 	return spec;
 }
 

@@ -26,7 +26,7 @@ bool spec_defaults_fit(struct managed_pool *mp, const struct pool_spec *current)
 	struct spec *spec = options_wanted_to_edit(mp);
 	if (!read_route_uses(mp->c) || !mp->c->knows_releases) return false;
 	spec_set_defaults(spec, routes_uses_of(mp->c->route_uses, mp->name));
-	older_host_hold_defaults(&mp->c->older_host, spec, current, options_in_force(mp));
+	spec_keep_transactions(spec, current);
 	return true;
 }
 
@@ -38,7 +38,6 @@ static bool pool_differs(const struct spec *spec, const struct pool_spec *curren
 	       (omits.gutter && p->gutter_ms != current->gutter_ms) ||
 	       (omits.gutter_on_hangup && p->gutter_on_hangup != current->gutter_on_hangup) ||
 	       (omits.on_error && p->on_error != current->on_error) ||
-	       (spec->has_default_transactions && p->transactions != current->transactions) ||
 	       p->has_default_gutter != current->has_default_gutter;
 }
 

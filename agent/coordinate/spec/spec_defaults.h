@@ -1,7 +1,8 @@
 /* spec_defaults.h - gives the spec in the tree the defaults that depend on the rest of the tree.
  *
- * These are the routes above the pool, and the releases of the hosts. If either changes, the
- * coordinator applies the spec once more, although its text is the same.
+ * These depend on the routes above the pool, and on the active pool. If the routes change, or a new
+ * release has other defaults, the coordinator applies the spec once more, although its text is the
+ * same.
  *
  * Threads:   the agent's loop.
  * Ownership: the coordination owns `route_uses`; spec_defaults_forget() frees it.

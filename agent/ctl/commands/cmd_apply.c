@@ -4,7 +4,6 @@
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/open_tree.h"
 #include "agent/ctl/spec/change_wait.h"
-#include "agent/ctl/spec/kept_options.h"
 #include "agent/ctl/spec/spec_change.h"
 
 struct applied_file {
@@ -51,8 +50,7 @@ static enum ctl_exit applied_text(void *ctx, const struct pool_view *now, struct
 	scratch_puts(text_out, scratch_slice(&file->text));
 	spec_parse_as(scratch_slice(&file->text), now->omitted, now->name, file->path, &wanted,
 		      &issues);
-	if (wanted != NULL) e = kept_options_copy(file->ctl, now, text_out);
-	if (wanted != NULL && e == CTL_OK) e = keep_pins(now, wanted, text_out);
+	if (wanted != NULL) e = keep_pins(now, wanted, text_out);
 	config_issues_fini(&issues);
 	spec_free(&wanted);
 	return e;

@@ -10,7 +10,6 @@
 #include "agent/ctl/route_names.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec/edit.h"
-#include "agent/ctl/spec/kept_options.h"
 #include "agent/ctl/spec/gutter_rights.h"
 #include "agent/ctl/spec/last_good_spec.h"
 #include "agent/ctl/spec/list_mistakes.h"
@@ -81,8 +80,7 @@ static enum ctl_exit wanted_text(void *ctx, const struct pool_view *now, struct 
 		return CTL_CONFLICT;
 	}
 	bool whole = args_option(w->args, "from") != NULL;
-	enum ctl_exit e = wanted_edit(w->args, now, whole ? &w->file : NULL, text_out);
-	return e == CTL_OK && whole ? kept_options_copy(w->ctl, now, text_out) : e;
+	return wanted_edit(w->args, now, whole ? &w->file : NULL, text_out);
 }
 
 static enum ctl_exit wanted_read(struct wanted *w)
@@ -439,9 +437,9 @@ const struct ctl_command cmd_pool_rollback = {
 
 /* --- show ---------------------------------------------------------------------------------- */
 
-static json_t *pool_show_effective(const struct ctl *c, const struct pool_view *v)
+/* Takes `spec`, the options of `v`, and returns it. */
+static json_t *pool_show_options(const struct ctl *c, const struct pool_view *v, json_t *spec)
 {
-	json_t *spec = v->spec != NULL ? spec_to_json(v->spec) : json_null();
 	pool_json_add_auto(spec);
 	if (v->spec != NULL && dns_source_name(&v->spec->dns) != NULL) {
 		json_object_del(spec, "servers");
@@ -461,7 +459,8 @@ static void pool_show_text(const struct ctl *c, struct slice text)
 
 static json_t *pool_show_json(const struct ctl *c, const struct pool_view *v)
 {
-	json_t *spec = pool_show_effective(c, v);
+	json_t *spec =
+	    pool_show_options(c, v, v->spec != NULL ? spec_to_json(v->spec) : json_null());
 	json_t *text = spec_show_json(c, (struct slice){ v->spec_node.data, v->spec_node.n });
 	return json_pack("{s:s, s:i, s:o, s:o, s:o}", "pool", v->name, "version",
 			 (int)v->spec_node.stat.version, "text", text, "spec", spec, "issues",
@@ -490,7 +489,8 @@ static enum ctl_exit pool_show_run(struct ctl *c, const struct args *a)
 	if (e == CTL_OK && c->json) out_json(pool_show_json(c, v));
 	else if (e == CTL_OK && args_option(a, "effective") == NULL)
 		pool_show_text(c, (struct slice){ v->spec_node.data, v->spec_node.n });
-	else if (e == CTL_OK && v->spec != NULL) out_json(pool_show_effective(c, v));
+	else if (e == CTL_OK && v->spec != NULL)
+		out_json(pool_show_options(c, v, spec_to_policy(v->spec)));
 	else if (e == CTL_OK) {
 		out_issues(&v->issues);
 		e = CTL_REFUSED;
@@ -500,7 +500,8 @@ static enum ctl_exit pool_show_run(struct ctl *c, const struct args *a)
 }
 
 static const struct ctl_option show_options[] = {
-	{ "effective", 'e', NULL, "as JSON, with the value in force of every omitted option" },
+	{ "effective", 'e', NULL,
+	  "as a JSON spec that states the active values of omitted options" },
 	{ NULL, 0, NULL, NULL },
 };
 

@@ -145,10 +145,6 @@ static bool state_differences(json_t *doc, const struct pool_spec *pool, unsigne
 			json_object_set(doc, "on_error", json_object_get(values, "on_error"));
 		if (ours->gutter_ms != pool->gutter_ms)
 			json_object_set_new(doc, "gutter_ms", json_integer(pool->gutter_ms));
-		if (json_object_size(doc) == before &&
-		    ours->gutter_on_hangup != pool->gutter_on_hangup)
-			json_object_set_new(doc, "gutter_on_hangup",
-					    json_boolean(pool->gutter_on_hangup));
 		json_decref(values);
 	}
 	config_issues_fini(&issues);

@@ -15,7 +15,7 @@ struct omitted_options pool_defaults_omitted(const struct node *pool)
 
 /* A plain server's clients outlast a stall. So a request waits long, unless another pool can
  * answer it, or its failure is only a miss. */
-static uint32_t default_timeout_ms(const struct pool_spec *p, bool is_storage, unsigned uses)
+uint32_t pool_default_timeout_ms(const struct pool_spec *p, bool is_storage, unsigned uses)
 {
 	enum { SHORT_MS = 1000, STORAGE_MS = 20000, CLUSTER_MS = 25000 };
 	if (p->rack != NULL || (uses & POOL_BELOW_FAILOVER)) return SHORT_MS;
@@ -23,14 +23,4 @@ static uint32_t default_timeout_ms(const struct pool_spec *p, bool is_storage, u
 	if (pool_promoted_by(p) == PROMOTED_BY_SENTINEL) return SENTINEL_FAILOVER_MS;
 	if (is_storage || pool_is_replicated(p)) return STORAGE_MS;
 	return p->protocol == PROTOCOL_MEMCACHED && p->gutter_ms == 0 ? SHORT_MS : CACHE_TIMEOUT_MS;
-}
-
-void pool_defaults_set_timeouts(struct pool_spec *p, struct omitted_options omitted,
-				bool is_storage, unsigned uses)
-{
-	if (omitted.timeout) p->timeout_ms = default_timeout_ms(p, is_storage, uses);
-	/* Not for Redis, where one impatient client would log the patient ones out. */
-	if (omitted.gutter_on_hangup)
-		p->gutter_on_hangup =
-		    p->protocol == PROTOCOL_MEMCACHED && p->gutter_ms > 0 && omitted.timeout;
 }

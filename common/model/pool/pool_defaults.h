@@ -25,9 +25,7 @@ struct omitted_options {
 
 struct omitted_options pool_defaults_omitted(const struct node *pool);
 
-/* Set `timeout_ms` and `gutter_on_hangup`, if they are omitted. `gutter_ms` must be final. `uses`
- * has bits of enum pool_use. */
-void pool_defaults_set_timeouts(struct pool_spec *p, struct omitted_options omitted,
-				bool is_storage, unsigned uses);
+/* `gutter_ms` must be final. `uses` has bits of enum pool_use. */
+uint32_t pool_default_timeout_ms(const struct pool_spec *p, bool is_storage, unsigned uses);
 
 #endif

@@ -484,15 +484,23 @@ void spec_set_defaults(struct spec *s, unsigned uses)
 	p->has_default_gutter = s->allows_default_gutter && !(uses & POOL_BELOW_REPLICATION);
 	if (s->omitted.gutter) p->gutter_ms = p->has_default_gutter ? GUTTER_DEFAULT_MS : 0;
 	if (s->omitted.on_error) p->on_error = default_on_error(p);
-	if (s->has_default_transactions) p->transactions = TRANSACTIONS_SPLIT_UNWATCHED;
-	pool_defaults_set_timeouts(p, s->omitted, s->mode == MODE_STORAGE, uses);
+	if (s->omitted.timeout)
+		p->timeout_ms = pool_default_timeout_ms(p, s->mode == MODE_STORAGE, uses);
 	if (s->has_default_hold_park) s->moving.hold_park_ms = hold_park_default_ms(p);
 	s->health.waits_for_timeout = s->has_default_storage_fall;
+}
+
+void spec_keep_transactions(struct spec *s, const struct pool_spec *active)
+{
+	if (!s->has_default_transactions) return;
+	const bool is_kept = active != NULL && active->protocol == PROTOCOL_REDIS;
+	s->topology->pools[0].transactions = is_kept ? active->transactions : TRANSACTIONS_ATOMIC;
 }
 
 void spec_keep_values(struct spec *s, const struct pool_spec *ring, const struct spec *policy)
 {
 	struct pool_spec *p = &s->topology->pools[0];
+	spec_keep_transactions(s, ring);
 	if (p->protocol != ring->protocol || pool_is_single(p) != pool_is_single(ring) ||
 	    (policy != NULL && policy->mode != s->mode))
 		return;
@@ -503,7 +511,6 @@ void spec_keep_values(struct spec *s, const struct pool_spec *ring, const struct
 	if (s->omitted.timeout) p->timeout_ms = ring->timeout_ms;
 	if (s->omitted.gutter_on_hangup) p->gutter_on_hangup = ring->gutter_on_hangup;
 	if (s->omitted.on_error) p->on_error = ring->on_error;
-	if (s->has_default_transactions) p->transactions = ring->transactions;
 	const bool keeps_wait = policy != NULL && policy->pool->timeout_ms == p->timeout_ms;
 	if (s->has_default_hold_park)
 		s->moving.hold_park_ms =
@@ -554,6 +561,13 @@ static bool allows_default_gutter(const struct spec *s, const struct node *doc)
 	       (s->omitted.on_error || s->pool->on_error != ON_ERROR_ERROR);
 }
 
+/* spec_to_policy() writes the default gutter in this way. */
+static bool spells_out_default_gutter(const struct spec *s)
+{
+	return s->pool->has_default_gutter && s->pool->gutter_ms == GUTTER_DEFAULT_MS &&
+	       s->mode == MODE_CACHE;
+}
+
 /* What was not given and depends on other options. */
 static void spec_finish(struct spec *s, const struct node *doc)
 {
@@ -564,13 +578,15 @@ static void spec_finish(struct spec *s, const struct node *doc)
 	}
 	s->has_default_transactions = s->mode == MODE_CACHE && p->protocol == PROTOCOL_REDIS &&
 				      p->transactions == TRANSACTIONS_UNSAID;
+	spec_keep_transactions(s, NULL);
 	/* Without them a token given by one owner of a key could match at the other. */
 	if (s->transition == TRANSITION_TWO_RING && p->protocol == PROTOCOL_MEMCACHED &&
 	    node_get(doc, "cas_tags") == NULL)
 		p->cas_tags = true;
 	s->has_default_hold_park = is_unstated(doc, "moving", "hold_park_ms");
 	s->omitted = pool_defaults_omitted(doc);
-	s->allows_default_gutter = allows_default_gutter(s, doc);
+	s->omitted.gutter |= spells_out_default_gutter(s);
+	s->allows_default_gutter = spells_out_default_gutter(s) || allows_default_gutter(s, doc);
 	if (s->health.probe == PROBE_AUTO)
 		s->health.probe = p->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
 	spec_finish_health(s, doc);
@@ -774,7 +790,6 @@ json_t *spec_to_json(const struct spec *s)
 	json_t *pins = json_object(), *has_data = json_object();
 	json_object_update(out, more);
 	json_decref(more);
-	json_object_del(out, "default_gutter");
 	for (uint32_t i = 0; i < s->has_data_count; i++)
 		json_object_set_new(has_data, s->has_data[i].server,
 				    json_string(s->has_data[i].address));

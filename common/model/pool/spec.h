@@ -160,6 +160,9 @@ enum err spec_parse_as(struct slice text, enum omitted_mode omitted, const char 
 /* Set the omitted options again, for a pool below routes. `uses` has bits of enum pool_use. A spec
  * that was just parsed has the defaults of a pool below no route. */
 void spec_set_defaults(struct spec *s, unsigned uses);
+/* A cache whose spec omits `transactions` keeps the value of the active pool, because its
+ * applications may rely on that value. `active` is NULL for a new pool. */
+void spec_keep_transactions(struct spec *s, const struct pool_spec *active);
 /* Give the omitted options the values that they have in `ring`, and in `policy` unless that is
  * NULL. This does nothing if the spec makes another kind of pool. */
 void spec_keep_values(struct spec *s, const struct pool_spec *ring, const struct spec *policy);

@@ -480,6 +480,11 @@ static const char *const transactions_words[] = {
 	[TRANSACTIONS_SPLIT_UNWATCHED] = "split_unwatched",
 };
 
+const char *transactions_name(enum transactions t)
+{
+	return transactions_words[t];
+}
+
 static bool transactions_set(void *field, const struct node *value, char *why, size_t cap)
 {
 	for (unsigned t = TRANSACTIONS_ATOMIC; t <= TRANSACTIONS_SPLIT_UNWATCHED; t++) {

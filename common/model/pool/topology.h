@@ -83,11 +83,13 @@ struct server_spec {
 };
 
 enum transactions {
-	TRANSACTIONS_UNSAID,	      /* not set: as ATOMIC; a spec gives a cache another default */
+	TRANSACTIONS_UNSAID,	      /* not set: as ATOMIC, but see spec_keep_transactions() */
 	TRANSACTIONS_ATOMIC,	      /* refused               */
 	TRANSACTIONS_PER_SERVER,      /* each runs its own part */
 	TRANSACTIONS_SPLIT_UNWATCHED, /* as ATOMIC after WATCH, else as PER_SERVER */
 };
+/* The word for `t` in a spec; NULL for TRANSACTIONS_UNSAID. */
+const char *transactions_name(enum transactions t);
 
 enum keys_together { KEYS_TOGETHER_SERVER, KEYS_TOGETHER_TAG };
 

@@ -46,7 +46,7 @@ struct fleet_status {
 	const char *coordinator;
 	struct nanny_statuses nannies;
 	struct host_statuses hosts;
-	/* A host runs an older release, as in "agent web1 runs 0.6.0". */
+	/* A host runs an older release, as in "agent web1 runs 0.7.0". */
 	const char *older_host;
 
 	bool is_from_proxies;

@@ -60,32 +60,19 @@ struct host_status host_status_read(struct arena *a, const json_t *registration)
 	return host;
 }
 
-/* Proxies of 0.6.0 do not report which pools their routes use. So also make two assumptions. If no
- * listener leads directly to a pool, all proxies use that pool. If all listeners of a proxy lead to
- * routes, that proxy uses all pools. */
-bool host_may_use(const struct host_status *host, const char *pool, bool is_behind_routes)
+bool host_may_use(const struct host_status *host, const char *pool)
 {
 	array_each (proxy, host->proxies)
-		if (is_behind_routes || proxy->listens.count == 0 ||
-		    array_find(proxy->listens, pool) != NULL ||
+		if (array_find(proxy->listens, pool) != NULL ||
 		    array_find(proxy->routed, pool) != NULL)
 			return true;
 	return false;
 }
 
-bool hosts_have_listener(struct host_statuses hosts, const char *pool)
-{
-	array_each (host, hosts)
-		array_each (proxy, host->proxies)
-			if (array_find(proxy->listens, pool) != NULL) return true;
-	return false;
-}
-
 uint32_t hosts_count_users(struct host_statuses hosts, const char *pool)
 {
-	const bool is_behind_routes = !hosts_have_listener(hosts, pool);
 	uint32_t count = 0;
-	array_each (host, hosts) count += host->live && host_may_use(host, pool, is_behind_routes);
+	array_each (host, hosts) count += host->live && host_may_use(host, pool);
 	return count;
 }
 

@@ -63,10 +63,8 @@ extern const struct schema host_status_schema;
 /* `registration` is the node agents/ID, or NULL. */
 struct host_status host_status_read(struct arena *a, const json_t *registration);
 
-/* True if a proxy of the host may use the pool. `is_behind_routes`: no listener of any host leads
- * directly to the pool. */
-bool host_may_use(const struct host_status *host, const char *pool, bool is_behind_routes);
-bool hosts_have_listener(struct host_statuses hosts, const char *pool);
+/* True if clients of the host can reach the pool through one of its proxies. */
+bool host_may_use(const struct host_status *host, const char *pool);
 /* How many live hosts may use the pool. */
 uint32_t hosts_count_users(struct host_statuses hosts, const char *pool);
 /* True if the agent exports the pool's ring to a file. Some clients then shard keys themselves, and

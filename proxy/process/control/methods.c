@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/model/pool/ring_body.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_change.h"
@@ -78,22 +77,29 @@ static json_t *control_listens(const struct proxy *p)
 	return list;
 }
 
+static const struct server_pool *failover_of(const struct server_pool *pool)
+{
+	return pool->failover != NULL ? pool->failover->pool : NULL;
+}
+
 /* `names` is a set: an object whose values are true. */
 static void add_routed_pool(const struct server_pool *pool, void *names)
 {
-	for (; pool != NULL; pool = pool->failover != NULL ? pool->failover->pool : NULL)
+	for (; pool != NULL; pool = failover_of(pool))
 		json_object_set_new(names, pool->spec->name, json_true());
 }
 
-/* The pools that the listeners' routes can reach, and those that were split off their pools. */
+/* The pools that clients reach by a route, by a failover, or because they were split off. */
 static json_t *control_routed(const struct proxy *p)
 {
 	json_t *names = json_object(), *list = json_array(), *value = NULL;
 	const char *name = NULL;
 	for (uint32_t i = 0; p->snapshot != NULL && i < p->snapshot->entry_count; i++) {
 		const struct route *entry = p->snapshot->entries[i];
-		if (entry == NULL || p->snapshot->named_pools[i] != NULL) continue;
-		if (entry->type->each_pool != NULL)
+		if (entry == NULL) continue;
+		if (p->snapshot->named_pools[i] != NULL)
+			add_routed_pool(failover_of(entry->pool), names);
+		else if (entry->type->each_pool != NULL)
 			entry->type->each_pool(entry, add_routed_pool, names);
 		else add_routed_pool(entry->pool, names);
 	}
@@ -132,14 +138,6 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	    "boot_id", p->boot_id, "client_name", p->client_name, "started_us",
 	    (json_int_t)p->process.started_us, "threads", (int)p->worker_count, "listeners",
 	    listeners_to_json(&p->listeners), "topology", topology_state(p));
-	/* An agent of 0.6.0 needs these members. */
-	json_object_set_new(*result_out, "takes_labelled", json_true());
-	json_object_set_new(*result_out, "takes_changes", json_true());
-	json_object_set_new(*result_out, "ring_format", json_integer(RING_BODY_FORMAT));
-	json_object_set_new(*result_out, "final_dot", json_true());
-	json_object_set_new(*result_out, "checkpoints", json_true());
-	json_object_set_new(*result_out, "marks_stop", json_true());
-	json_object_set_new(*result_out, "takes_agent_state", json_true());
 	return ERR_NONE;
 }
 

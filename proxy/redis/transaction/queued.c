@@ -142,7 +142,12 @@ void transaction_expect_results(struct request *req, const struct route *entry,
 
 struct slice transaction_cross_slot(const struct server_pool *pool)
 {
-	if (pool->slots) return SLICE("-CROSSSLOT Keys in request don't hash to the same slot\r\n");
+	if (pool->slots && (pool_splits_unwatched(pool) || pool->limits.hides_options))
+		return SLICE("-CROSSSLOT Keys in request don't hash to the same slot\r\n");
+	if (pool->slots)
+		return SLICE(
+		    "-CROSSSLOT Keys in request don't hash to the same slot; with the pool's "
+		    "option 'transactions: per_server' each slot's part runs separately\r\n");
 	if (pool_splits_unwatched(pool))
 		return SLICE("-CROSSSLOT a command of this transaction has keys on different "
 			     "servers\r\n");

@@ -4,7 +4,7 @@
  *
  * The coordinator has made a list of each tag's keys (common/proto/redis/redis_tags.h), and the
  * proxy takes the keys from that list in batches. Keys that cannot move in a batch go one by one
- * (import_key.h). A coordinator of an older Twinring version makes no list. The proxy then finds
+ * (import_key.h). A transition that an early release has stored has no list. The proxy then finds
  * the keys by scanning the source.
  *
  * Threads:   the worker's own.

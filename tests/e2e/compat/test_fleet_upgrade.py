@@ -17,7 +17,7 @@ from harness.env import wait_for
 from harness.pools.gutter import Client
 from harness.pools.promotions import OK, CountingWriter, Fleet
 from harness.processes.agent import AGENT, spec
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import released_programs
 from harness.processes.proxy import servers_of
 from harness.processes.servers import start_all
 from harness.processes.successor import reaper, take_over  # noqa: F401
@@ -130,7 +130,7 @@ class OldFleet(Fleet):
 
 @in_each_order
 def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, plane, order):
-    fleet = OldFleet(world, plane, programs_of(LAST_VERSION))
+    fleet = OldFleet(world, plane, released_programs())
     first, second, third = (fleet.hosts[i] for i in order)
     fleet.copies["s2"] = start_all([fleet.unstarted_redis() for _ in range(2)])
     fleet.begin_change()
@@ -185,7 +185,7 @@ def test_a_cache_is_upgraded_while_servers_are_ejected(world, plane, protocol, o
     first server is ejected twice, so those other servers could have old values, too."""
     servers = getattr(world, protocol)(3)
     plane.set_spec(spec(protocol, servers, transition="two_ring", timeout_ms=500))
-    hosts = start_hosts(world, plane, programs_of(LAST_VERSION), nanny=True)
+    hosts = start_hosts(world, plane, released_programs(), nanny=True)
     load = Load(world, protocol, [host.proxy for host in hosts], {"REGISTER": 2000}, rate=1000,
                 reads=70, deletes=5, conns=5).go()
 
@@ -218,7 +218,7 @@ def test_a_cache_is_upgraded_while_deletes_are_pending(world, plane, protocol, o
     relay = world.relay(servers[0].addr)
     plane.set_spec(spec(protocol, [relay, *servers[1:]], transition="two_ring", gutter_ms=3600000,
                         health={"probe": "none"}))  # an ejection would hide the gutter
-    hosts = start_hosts(world, plane, programs_of(LAST_VERSION))
+    hosts = start_hosts(world, plane, released_programs())
 
     def client(target):
         return world.add(Client(target.raw(), protocol))
@@ -346,9 +346,9 @@ class CacheInAnOutage:
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
 def test_coordinators_of_both_releases_take_turns(world, plane, protocol, order):
     """While the fleet is mixed, each release promotes, and begins a ring change that the other one
-    ends. The specs omit their timeouts, so the last upgrade also brings the new defaults."""
+    ends. The specs omit their timeouts, and `transactions`."""
     cache = CacheInAnOutage(world, plane, protocol)
-    fleet = OldFleet(world, plane, programs_of(LAST_VERSION), pools=("p", "cache"), timeout_ms=None,
+    fleet = OldFleet(world, plane, released_programs(), pools=("p", "cache"), timeout_ms=None,
                      moving={"hold_park_ms": 20000})
     first, second, third = hosts = [fleet.hosts[i] for i in order]
     cache.begin(hosts)
@@ -360,9 +360,10 @@ def test_coordinators_of_both_releases_take_turns(world, plane, protocol, order)
     for rewriter in rewriters:
         world.add(rewriter).start()
 
-    def timeouts():
-        return {(pools["p"]["timeout_ms"], pools["cache"]["timeout_ms"])
-                for pools in (host.proxy.shown()["pools"] for host in hosts)}
+    def check_defaults():
+        for pools in (host.proxy.shown()["pools"] for host in hosts):
+            assert (pools["p"]["timeout_ms"], pools["cache"]["timeout_ms"]) == (20000, 5000)
+            assert protocol != "redis" or pools["cache"]["transactions"] == "split_unwatched"
 
     def change_ring(begins, upgraded, ends):
         fleet.elect(begins)
@@ -374,14 +375,16 @@ def test_coordinators_of_both_releases_take_turns(world, plane, protocol, order)
         fleet.end_change()
         for rewriter in rewriters:
             rewriter.wait_round()
-        assert timeouts() == {(1000, 1000)}
+        check_defaults()
 
     fleet.copies["s2"] = start_all([fleet.unstarted_redis() for _ in range(2)])
     change_ring(begins=third, upgraded=first, ends=first)
     del fleet.copies["s1"]
     change_ring(begins=first, upgraded=second, ends=third)
     third.upgrade()
-    wait_for(lambda: timeouts() == {(20000, 5000)}, 60, "the new defaults")
+    wait_for(lambda: not any(host.proxy.shown()["pools"]["cache"].get("gutter_on_hangup")
+                             for host in hosts), 60, "the new default")
+    check_defaults()
 
     cache.end()
     for rewriter in stores:

@@ -7,7 +7,7 @@ from harness.checkers.healing import (OK, allow_mends, each, empty, known_keys, 
 from harness.clients.wire import bulk
 from harness.env import wait_for
 from harness.pools.dynomite import Cluster, wait_linked
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import released_programs
 
 pytestmark = pytest.mark.slow
 
@@ -17,7 +17,7 @@ def mixed(world, old, **options):
     cluster = Cluster(world, [1, 1, 1], start=False, **options)
     (world.dir / "old").mkdir()
     program = world.dir / "old" / "dynomite"
-    program.symlink_to(programs_of(LAST_VERSION) / "twinring-proxy")
+    program.symlink_to(released_programs() / "twinring-proxy")
     for number in old:
         cluster.nodes[number].proxy.argv[0] = str(program)
     for node in cluster.nodes:

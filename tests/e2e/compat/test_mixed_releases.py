@@ -6,7 +6,7 @@ from harness.checkers.sample_memcached import MemcachedSample
 from harness.checkers.sample_redis import RedisSample
 from harness.clients.wire import decode
 from harness.pools.operated import OperatedPool
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import released_programs
 
 pytestmark = pytest.mark.slow
 PATIENCE_S = 60
@@ -14,7 +14,7 @@ PATIENCE_S = 60
 
 @pytest.fixture(scope="module")
 def released():
-    return programs_of(LAST_VERSION)
+    return released_programs()
 
 
 def begin(pool, new):

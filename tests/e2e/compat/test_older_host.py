@@ -11,7 +11,7 @@ from harness.pools.promotions import Fleet
 from harness.processes.agent import spec
 from harness.processes.ctl import ctl
 from harness.processes.ctl_tree import REFUSED, FileTree
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import LAST_VERSION, released_programs
 
 HOSTS = {
     "agent": ({"version": LAST_VERSION, "proxies": []}, f"agent web7 runs {LAST_VERSION}"),
@@ -20,7 +20,7 @@ HOSTS = {
 
 
 def as_last_release(process):
-    process.argv[0] = programs_of(LAST_VERSION) / process.argv[0].name
+    process.argv[0] = released_programs() / process.argv[0].name
     return process.launch()
 
 

@@ -10,9 +10,8 @@ from harness import env
 from harness.checkers.advice import Operator, enters
 from harness.clients.wire import Raw
 from harness.env import wait_for
-from harness.pools.doctored import KEYS, fill, pool_of, store, write_file
+from harness.pools.doctored import KEYS, fill, pool_of, write_file
 from harness.processes.ctl import ctl
-from harness.processes.last_release import programs_of
 
 REFUSED = 3
 SERVERS = {"listen": "127.0.0.1:1", "redis": True, "servers": ["127.0.0.1:2:1"]}
@@ -23,10 +22,10 @@ def check(path, program=env.PROXY):
                           check=False, env={**os.environ, "PASSWORD": "s3cret"})
 
 
-def serve(world, path, pool, program=env.PROXY):
+def serve(world, path, pool):
     """The proxy, and a client that has logged in."""
     address = ("127.0.0.1", int(pool["listen"].split(":")[1]))
-    proxy = world.proxy(config_path=path, argv=[program, "-c", path])
+    proxy = world.proxy(config_path=path, argv=[env.PROXY, "-c", path])
     client = world.add(wait_for(lambda: Raw(address), 30, "the proxy"))
     assert client.resp("AUTH", pool["redis_auth"]) == b"+OK\r\n"
     return proxy, client
@@ -66,12 +65,13 @@ def test_coming_from_twemproxy_one_removes_redis_db(world):
 @enters("CONVERT_FILE")
 @pytest.mark.parametrize("adviser", ["proxy", "doctor"])
 def test_coming_from_0_6_0_one_converts_the_file(world, adviser):
-    servers = world.redis(3, password="s3cret")
-    pool = pool_of("redis", servers, redis_auth="s3cret", redis_db=2, hash="murmur")
+    """Without a password, twemproxy puts the keys where 0.6.0 did with one."""
+    servers = world.redis(3)
+    pool = fill(world, pool_of("redis", servers, redis_db=2, hash="murmur"))
+    for server in servers:
+        assert server.call("CONFIG", "SET", "requirepass", "s3cret") == b"+OK\r\n"
+    pool["redis_auth"] = "s3cret"
     path = write_file(world, p=pool)
-    old, client = serve(world, path, pool, programs_of("0.6.0") / "twinring-proxy")
-    store(client, "redis", KEYS)
-    old.stop()
 
     operator = Operator(world, f"file:{world.dir}/no tree")
     said = check(path).stderr if adviser == "proxy" else operator.ctl("doctor", path)

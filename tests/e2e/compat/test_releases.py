@@ -20,16 +20,16 @@ from harness.env import wait_for
 from harness.pools.release import JOINING, KEYS, POOLS, RELEASES, Site, address, value_of
 from harness.pools.release_features import ARM_HASH, HOT, MISSED, FeaturedSite
 from harness.pools.release_gutter import (ALL_KEYS, AWAY, DELETED, GUTTER_MS, OVERWRITTEN,
-                                          UNTOUCHED, GutteredSite, RestartingSite)
+                                          UNTOUCHED, DefaultSite, GutteredSite, RestartingSite)
 from harness.pools.release_replicas import ReplicatedSite
 from harness.pools.release_replicas import address as copy_address
-from harness.pools.release_single import SingleSite
+from harness.pools.release_single import DATABASES, SingleSite
+from harness.pools.release_split import PASSWORD, SPLIT_DATABASE, SplittingSite
 from harness.processes.agent import AGENT
-from harness.processes.last_release import COMMITS, LAST_VERSION
+from harness.processes.last_release import LAST_COMMIT
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 NAMES = sorted(p.name for p in RELEASES.iterdir() if p.is_dir())
-LAST = COMMITS[LAST_VERSION]
 each_release = pytest.mark.parametrize("release", NAMES)
 
 
@@ -39,11 +39,11 @@ def each_release_with(file):
 
 def lines(file):
     """Only the last release has lists of names."""
-    return (RELEASES / LAST / file).read_text().splitlines()
+    return (RELEASES / LAST_COMMIT / file).read_text().splitlines()
 
 
 def check_names(site, release, file):
-    if release == LAST:
+    if release == LAST_COMMIT:
         missing = set(lines(file)) - site.names()
         assert not missing, "\n".join(sorted(missing))
 
@@ -91,7 +91,7 @@ def test_every_key_is_still_an_option():
 
 def test_configurations_are_accepted(world):
     """The dumps spell out every key."""
-    for program, files in document(LAST, "configurations.json").items():
+    for program, files in document(LAST_COMMIT, "configurations.json").items():
         for name, text in files.items():
             (world.dir / name).write_text(text)
             done = subprocess.run([AGENT.with_name(program), "-t", "-c", world.dir / name],
@@ -310,8 +310,9 @@ def test_deletes_that_a_stopping_proxy_has_saved_are_sent(world, release):
 def test_a_single_pool_opens_with_all_databases_and_fails_over(world, own_network, release):
     site = SingleSite(world)
     site.restore(document(release, "single.json"))
-    record, positions = site.records()["s0"], site.positions()
-    assert (record["primary"], record["term"]) == (copy_address("s0b"), 2) and positions
+    record = site.records()["s0"]
+    assert (record["primary"], record["term"]) == (copy_address("s0b"), 2)
+    assert bool(site.positions()) == (release == "58adfec0")
     site.proxy.launch()
     wait_for(site.has_all_values, 20, "reads by the proxy's saved topology alone")
     (site.dir / "tree/pools/store/copies").unlink()  # so that the report is this agent's
@@ -319,14 +320,78 @@ def test_a_single_pool_opens_with_all_databases_and_fails_over(world, own_networ
     site.wait_whole()
     assert site.records()["s0"]["term"] == record["term"]
     assert site.proxy.shown()["pools"]["store"]["distribution"] == "single"
-    missing = set(lines("single-names.txt")) - site.names()
-    assert not missing, "\n".join(sorted(missing))
+    check_names(site, release, "single-names.txt")
 
     site.servers["s0b"].kill()
     wait_for(lambda: site.records()["s0"]["primary"] != copy_address("s0b"), 40, "the promotion")
     wait_for(site.has_all_values, 20, "all keys")
     site.write()
     assert not site.positions(), "the coordinator deletes the markers of 0.6.0"
+
+
+@each_release_with("defaults.json")
+def test_caches_without_options_send_their_deletes_and_keep_their_transactions(world, release):
+    site = DefaultSite(world)
+    site.restore(document(release, "defaults.json"))
+    warm_keys = {name: keys_at(site, name) & set(UNTOUCHED) for name in AWAY.values()}
+    assert all(set() < keys < keys_at(site, name) for name, keys in warm_keys.items())
+    site.proxy.launch()
+    wait_for(lambda: all(keys_at(site, name) == keys for name, keys in warm_keys.items()), 30,
+             "the deletes")
+    assert site.proxy.shown()["pools"]["pages"]["gutter_on_hangup"] is True
+    site.agent.launch()
+    wait_for(lambda: "gutter_on_hangup" not in site.proxy.shown()["pools"]["pages"], 30,
+             "the new default")
+    site.wait_content()
+    for pool in AWAY:
+        assert site.client(pool).values(UNTOUCHED) == {b"old"}, "no server was flushed"
+    with site.proxy.raw("sessions") as c:
+        replies = c.resp_all([("MULTI",), *(("GET", key) for key in UNTOUCHED), ("EXEC",)])
+    assert set(decode(replies[-1])) == {b"old"}
+    assert "keeps the value split_unwatched" in site.ctl("status", "--check")
+
+
+@pytest.fixture
+def splitting(world, own_network, release):
+    site = SplittingSite(world)
+    site.restore(document(release, "split.json"))
+    return site
+
+
+@each_release_with("split.json")
+def test_a_split_goes_on_from_its_fence_and_users_keep_their_rights(splitting):
+    site = splitting
+    assert site.state("store")["fenced_database"] == SPLIT_DATABASE
+    site.agent.launch()
+    site.proxy.launch()
+    wait_for(lambda: not (site.dir / "tree/pools/store/split").exists(), 90, "the split")
+    site.wait_whole()
+    assert site.has_all_values()
+    assert site.databases_at("s0a") == set(DATABASES) - {SPLIT_DATABASE}
+    assert site.databases_at("s0b") == {SPLIT_DATABASE}
+    with site.proxy.raw("store") as c:
+        *_, value, refusal = c.resp_all([
+            ("AUTH", "jobs", PASSWORD), ("SELECT", SPLIT_DATABASE),
+            ("EVAL", "return redis.call('GET', KEYS[1])", 1, "key1"), ("SELECT", 15)])
+    assert decode(value) == value_of(SPLIT_DATABASE, "key1") and refusal.startswith(b"-NOPERM")
+
+
+@each_release_with("split.json")
+def test_a_backup_is_restored(splitting):
+    site = splitting
+    for name in ("tree", "host1.state"):
+        shutil.rmtree(site.dir / name)
+    for path in site.agent.run_dir.glob("*.topology*"):
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+    site.servers["s0b"].restart()
+    site.ctl("init")
+    site.add_pool("store", distribution="single", servers=[f"{copy_address('s0b')}:1 s0"])
+    site.agent.launch()
+    site.proxy.launch()
+    site.wait_whole()
+    assert site.databases_at("s0b") == set()
+    site.ctl("restore", site.backup, "store")
+    assert site.has_all_values()
 
 
 @pytest.mark.slow

@@ -23,21 +23,12 @@ def test_the_whole_handbook_on_its_hosts(world):
     handbook.follow(handbook.quick_hosts(world), env.patience(120))
 
 
-# What the last release printed, and the changelog says that pool add no longer writes or notes.
-NO_LONGER_PRINTED = [r"note: if a server stalls for 0\.7 s.*\n",
-                     r"(?<=cache2\n)on_error: miss\ngutter_ms: 60000\n",
-                     r"gutter_ms: 60000\ngutter_on_hangup: true\ntimeout_ms: 5000\n"]
-
-
 @needs_hosts
 @pytest.mark.slow
 def test_the_handbook_of_the_last_release_with_these_programs(world):
     source = world.dir / "last-release"
-    last_release.unpack(last_release.COMMITS[last_release.LAST_VERSION], source)
+    last_release.unpack(last_release.LAST_COMMIT, source)
     text = handbook.text_of(sorted(source.glob("deploy/doc/handbook/*.md")))
-    for lines in NO_LONGER_PRINTED:
-        text, found = re.subn(lines, "", text)
-        assert found == 1, lines
     handbook.enter_all(handbook.quick_hosts(world), text, env.patience(120))
 
 

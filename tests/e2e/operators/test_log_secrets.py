@@ -7,7 +7,6 @@ import pytest
 
 from harness.env import wait_for
 from harness.pools.operated import OperatedPool
-from harness.processes.last_release import programs_of
 
 HASHES = [hashlib.sha256(word).hexdigest() for word in (b"summer", b"winter")]
 
@@ -67,13 +66,18 @@ def test_a_server_with_a_name_like_an_option_is_not_masked(world):
     assert "pins.users-auth=in timeout_ms=19000" in pool.ctl("log")
 
 
-@pytest.mark.slow
-def test_entries_of_0_6_0_are_masked_when_they_are_shown(world):
-    pool = OperatedPool(world, "redis", world.redis(1), mode="storage",
-                        programs=programs_of("0.6.0"))
+def test_entries_that_earlier_releases_have_stored_are_masked_when_they_are_shown(world):
+    """Releases before 0.7.0 stored the words of `pool set` as they were typed."""
+    pool = OperatedPool(world, "redis", world.redis(1), mode="storage")
     change_users(pool, "redis_users", "on #%s ~ads:* +@all")
-    assert HASHES[1] in pool.ctl("log")
-    pool.upgrade_all()
+    pool.agent.stop()
+    typed = json.dumps(json.dumps({"ads": f"on #{HASHES[1]} ~ads:* +@all"}))[1:-1]
+    entries = [path for path in pool.tree.rglob("*")
+               if path.is_file() and "redis_users=<masked>" in path.read_text()]
+    assert entries
+    for path in entries:
+        path.write_text(path.read_text().replace("redis_users=<masked>", f"redis_users={typed}"))
+    pool.agent.launch()
     shown = shown_by(pool, "timeout_ms=18765")
     assert "timeout_ms=19000 redis_users=<masked>" in shown
     check_no_hash(shown)

@@ -10,7 +10,7 @@ from harness.pools.operated import OperatedPool
 from harness.processes.agent import FollowingProxy
 from harness.processes.ctl import ctl, ctl_json
 from harness.processes.ctl_tree import FileTree
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import released_programs
 from harness.processes.proxy import servers_of
 
 OK = b"+OK\r\n"
@@ -39,7 +39,7 @@ def shown(source, name):
 
 
 @pytest.mark.parametrize("options, expected", [
-    ({}, (5000, 30000, True, "miss")), (CACHE, (5000, 30000, False, "error")),
+    ({}, (5000, 30000, False, "miss")), (CACHE, (5000, 30000, False, "error")),
     (STORAGE, (20000, 0, False, "error"))], ids=["memcached", "redis", "storage"])
 def test_each_way_gives_the_same_pool_and_leaves_the_text_alone(world, plane, options, expected):
     ways = ["hand", "add", "apply", "set"]
@@ -202,36 +202,30 @@ def test_a_silent_storage_server_is_ejected_after_the_timeout(world, plane):
 
 def of_last_release(world, servers, **options):
     """A cache whose spec was written by hand, and applied by the last release."""
-    pool = OperatedPool(world, "redis", servers, programs=programs_of(LAST_VERSION), mode="cache")
+    pool = OperatedPool(world, "memcached", servers, programs=released_programs())
     path = world.dir / "by-hand"
-    path.write_text(json.dumps({**CACHE, "hash": "md5", "servers": servers_of(servers),
+    path.write_text(json.dumps({"hash": "md5", "servers": servers_of(servers),
                                 "health": {"probe": "none"}, **options}))
     path.rename(pool.tree / "pools/p/spec")
-    wait_values(pool.proxies[0], "p", 1000, 0, False, "error")
+    wait_values(pool.proxies[0], "p", 5000, 30000, True, "miss")
     with pool.proxies[0].raw() as client:
-        pool.wait(lambda: set(client.resp_all([("SET", k, k) for k in KEYS])) == {OK}, "the keys")
+        pool.wait(lambda: {client.mc_set(k, k) for k in KEYS} == {b"STORED\r\n"}, "the keys")
     return pool
 
 
 def check_keys(pool):
     with pool.proxies[0].raw() as client:
-        pool.wait(lambda: decode(client.resp("MGET", *KEYS)) == KEYS, "all keys")
+        pool.wait(lambda: [client.mc_get(key) for key in KEYS] == KEYS, "all keys")
 
 
 @slow
-def test_a_stored_pool_gets_them_after_the_last_upgrade(world):
-    servers = world.redis(3)
-    pool = of_last_release(world, servers[:2])
-    pool.upgrade(pool.agent)
-    pool.upgrade(pool.proxies[0])
-    pool.use_new_ctl()
-    pool.ctl("expand", "p", servers[2].text, "s2", "--wait")
-    wait_values(pool.proxies[0], "p", 1000, 0, False, "error")
-    assert values(shown(f"file:{pool.tree}", "p")) == (1000, 0, False, "error")
+def test_a_stored_pool_gets_them_from_an_upgraded_coordinator(world):
+    pool = of_last_release(world, world.memcached(2))
     text, before = (pool.tree / "pools/p/spec").read_text(), pool.proxies[0].shown()["pools"]["p"]
-
-    pool.upgrade(pool.proxies[1])
-    wait_values(pool.proxies[0], "p", 5000, 30000, False, "error")
+    pool.use_new_ctl()
+    assert values(shown(f"file:{pool.tree}", "p")) == (5000, 30000, True, "miss")
+    pool.upgrade(pool.agent)
+    wait_values(pool.proxies[0], "p", 5000, 30000, False, "miss")
     assert pool.proxies[0].shown()["pools"]["p"]["ring_epoch"] == before["ring_epoch"]
     assert (pool.tree / "pools/p/spec").read_text() == text
     check_keys(pool)
@@ -239,7 +233,7 @@ def test_a_stored_pool_gets_them_after_the_last_upgrade(world):
 
 @slow
 def test_they_do_not_begin_an_aborted_change_again(world):
-    servers = world.redis(3)
+    servers = world.memcached(3)
     pool = of_last_release(world, servers[:2], moving={"keys_per_s": 1})
     pool.begin("expand", "p", servers[2].text, "s2")
     pool.wait_phase("dual")
@@ -247,22 +241,32 @@ def test_they_do_not_begin_an_aborted_change_again(world):
     pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
     pool.wait_at_rest("undone")
     pool.upgrade_all()
-    wait_values(pool.proxies[0], "p", 5000, 30000, False, "error")
+    wait_values(pool.proxies[0], "p", 5000, 30000, False, "miss")
     pool.wait_at_rest("undone")
     assert pool.proxies[0].ring() == {"s0", "s1"}
     check_keys(pool)
 
 
-def test_a_file_keeps_what_the_last_release_wrote_until_the_last_upgrade(world):
-    tree = FileTree(world)
-    tree("init")
-    path = tree.file("p.yml", "servers: [127.0.0.1:1:1]\n")
-    tree("pool", "add", "p", "--from", path, "on_error=miss", "gutter_ms=60000")
-    tree.apply("p")
-    tree.write("agents/web7", json.dumps({"version": LAST_VERSION, "proxies": []}))
-    for verb in ("apply", "set"):
-        tree("pool", verb, "p", "--from", path)
-        assert "gutter_ms: 60000" in tree.read("pools/p/spec")
-    tree("agent", "deregister", "web7")
-    tree("pool", "apply", "p", "--from", path)
-    assert tree.read("pools/p/spec") == path.read_text()
+@pytest.mark.parametrize("options, replicas", [
+    ({}, 0), (CACHE, 0), (STORAGE, 0), (STORAGE, 1), ({**STORAGE, "distribution": "single"}, 0),
+    ({"gutter_ms": 0, "health": {"fall": 2}, "ejection": {"cap_percent": 50}}, 0)],
+    ids=["memcached", "redis", "storage", "replicas", "single", "stated"])
+def test_storing_the_effective_spec_changes_nothing(world, plane, options, replicas):
+    """Proxies act on the ring, nannies on the node `health`, and the coordinator on the policy."""
+    first, *others = world.servers(options.get("protocol", "memcached"), 1 + replicas)
+    plane.set_spec({**options, "servers": [{
+        "name": "s0", "host": first.host, "port": first.port,
+        **({"replicas": [other.text for other in others]} if others else {})}]})
+    plane.agent()
+    plane.wait_status("ok", seconds=60)
+
+    def active():
+        state = plane.state()
+        return state["ring"], state["policy"], state["epoch"], plane.raw("pools/p/health")
+    before, version = active(), plane.state()["spec_version"]
+    path = world.dir / "effective.json"
+    path.write_text(ctl("-s", plane.source, "pool", "show", "--effective", "p").stdout)
+    assert "timeout_ms" in json.loads(path.read_text())
+    ctl("-s", plane.source, "pool", "set", "p", "--from", path)
+    wait_for(lambda: plane.state()["spec_version"] != version, 60, "the new spec")
+    assert active() == before

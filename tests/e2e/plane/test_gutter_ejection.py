@@ -45,7 +45,7 @@ class Site:
         if self.spec["protocol"] == "redis":
             wait_for(lambda: calls(self.servers[0], "ping") >= 3, 20, "whole probes")
         self.relay.down.stall()
-        wait_for(lambda: {"brief", "brief_redis"} & self.vote().keys(), 20, "the vote")
+        wait_for(lambda: "brief" in self.vote(), 20, "the vote")
 
     def wait_ejected(self, *servers):
         """The coordinator has judged all earlier votes by then."""

@@ -49,7 +49,6 @@ def test_a_change_replaces_only_the_pools_that_it_names(world):
                 change(version, **members)
             assert control.call("topology.show") == before
 
-        assert control.call("hello")["takes_changes"]
         refused("whole one", 2)
         control.call("topology.apply", lineage="t", version=1, pools=pools,
                      routes={"r": "PoolRoute|two"})

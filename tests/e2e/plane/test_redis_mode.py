@@ -10,7 +10,7 @@ from harness.pools.operated import OperatedPool
 from harness.processes.agent import EJECTION, HEALTH, spec
 from harness.processes.ctl import ctl, ctl_json
 from harness.processes.ctl_tree import REFUSED, USAGE, FileTree
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import released_programs
 
 QUESTION = "Can all its data be reloaded from elsewhere?"
 KEYS = [b"key%d" % i for i in range(200)]
@@ -117,10 +117,11 @@ def test_a_cache_stays_one_when_an_edit_drops_its_mode(world, plane):
 
 
 @pytest.mark.slow
-def test_a_cache_that_the_last_release_inferred_stays_one(world):
+def test_a_cache_of_the_last_release_stays_one_without_its_mode(world):
     servers = world.redis(4)
-    pool = OperatedPool(world, "redis", servers[:2], programs=programs_of(LAST_VERSION),
-                        failover="ring", moving={"keys_per_s": 1})
+    pool = OperatedPool(world, "redis", servers[:2], programs=released_programs(),
+                        mode="cache", failover="ring", moving={"keys_per_s": 1})
+    pool.ctl("pool", "set", "p", "mode=", "--wait")
     assert "mode" not in (pool.tree / "pools/p/spec").read_text()
     with pool.proxies[0].raw() as client:
         client.resp_all([("SET", key, key) for key in KEYS])

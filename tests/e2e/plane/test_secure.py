@@ -17,7 +17,7 @@ from harness.env import wait_for
 from harness.pools.operated import PATIENT, PATIENT_MOVING
 from harness.processes.agent import Agent, Plane
 from harness.processes.ctl import CTL, ctl, ctl_json
-from harness.processes.last_release import LAST_VERSION, programs_of
+from harness.processes.last_release import released_programs
 from harness.processes.proxy import servers_of
 from harness.processes.servers import Redis, start_all
 from harness.processes.zookeeper import Ensemble
@@ -342,7 +342,7 @@ def test_rings_change_while_only_some_agents_have_the_digest(world, zookeeper):
 @pytest.mark.slow
 @pytest.mark.parametrize("agents", ["old", "new"])
 def test_an_older_tree_is_closed_under_load_while_keys_move(world, zookeeper, agents):
-    released = programs_of(LAST_VERSION)
+    released = released_programs()
     fleet = Fleet(world, zookeeper, released)
 
     def give_digests():

@@ -41,7 +41,7 @@ def test_hosts_without_a_watch_are_still_heard(world, plane, count):
             with plane.zk.transaction() as batch:
                 for name in names[first:first + 200]:
                     batch.create(f"{folder}/{name}", b'{"version": "9.0.0"}')
-    plane.put(f"agents/{names[-1]}", {"version": "0.6.0"})
+    plane.put(f"agents/{names[-1]}", {"version": "0.7.0"})
     plane.set_spec({"protocol": "redis", "mode": "storage", "servers": [Pair(world).entry("s0")]})
     relay = world.relay(plane.ensemble.servers[0].addr)
     agent_behind(world, plane, relay, session_timeout_ms=20000)

@@ -17,7 +17,6 @@ from harness.env import wait_for
 from harness.pools.incidents import Hosts
 from harness.pools.promotions import Fleet
 from harness.processes.agent import spec
-from harness.processes.last_release import programs_of
 from harness.processes.proxy import pool
 
 OK = b"+OK\r\n"
@@ -239,19 +238,3 @@ def test_rules_hold_while_a_server_is_ejected(world, plane):
     assert set(ads.resp_all([("SET", f"k{i}", "x") for i in range(500)])) == {OK}
     assert time.monotonic() - began >= 1 - BURST_S
     assert ads.resp("MOVE", "k1", 1)[:1] == b"-" and counted(proxy, "ads")["errors"] == 1
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("rule", ["db=1", "rate=5"])
-def test_new_rules_wait_for_an_older_host(world, plane, rule):
-    servers = world.redis(1)
-    old = plane.agent_unstarted(id="web2", coordinator=False)
-    old.argv[0] = programs_of("0.6.0") / "twinring-agent"
-    plane.set_spec(spec("redis", servers, redis_users=users(ads="")))
-    proxy = plane.proxy(plane.agent(id="web1"))
-    old.launch()
-    wait_for(lambda: proxy.shown()["pools"]["p"]["transactions"] == "per_server", 60,
-             "the coordinator to notice the older host")
-    plane.set_spec(spec("redis", servers, redis_users=users(ads=rule)))
-    why = plane.wait_status("rejected")["rejected"]["why"]
-    assert f"the rule '{rule[:-1]}' needs" in why and "agent web2 runs 0.6.0" in why

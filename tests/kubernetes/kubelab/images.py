@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.env import ROOT, program
-from harness.processes.last_release import COMMITS
 
 from . import linux
 

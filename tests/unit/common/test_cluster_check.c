@@ -93,11 +93,11 @@ START_TEST(an_option_without_effect_is_refused_at_its_line)
 }
 END_TEST
 
-START_TEST(the_mode_decides_the_default_of_transactions)
+START_TEST(transactions_are_atomic_in_both_modes)
 {
 	struct spec *cache = good("p", CACHE SEED);
 	struct spec *store = good("p", CLUSTER "mode: storage\n" SEED);
-	ck_assert_int_eq(cache->pool->transactions, TRANSACTIONS_SPLIT_UNWATCHED);
+	ck_assert_int_eq(cache->pool->transactions, TRANSACTIONS_ATOMIC);
 	ck_assert_int_eq(store->pool->transactions, TRANSACTIONS_UNSAID);
 	ck_assert_int_eq(cache->health.probe, PROBE_NONE);
 	ck_assert_int_eq(cache->on_rejoin, REJOIN_KEEP);
@@ -224,7 +224,7 @@ int main(void)
 	TCase *tc = tcase_create("cluster_check");
 	tcase_add_loop_test(tc, an_option_without_effect_is_refused_at_its_line, 0,
 			    COUNT(refusals));
-	tcase_add_test(tc, the_mode_decides_the_default_of_transactions);
+	tcase_add_test(tc, transactions_are_atomic_in_both_modes);
 	tcase_add_test(tc, a_spec_with_all_its_values_is_read_back);
 	tcase_add_test(tc, other_seeds_are_the_same_ring);
 	tcase_add_test(tc, a_cluster_takes_over_for_no_pool);

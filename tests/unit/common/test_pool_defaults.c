@@ -22,20 +22,20 @@ struct row {
 };
 
 static const struct row specs[] = {
-	{ ONE, 0, 5000, 30000, true, ON_ERROR_MISS },
+	{ ONE, 0, 5000, 30000, false, ON_ERROR_MISS },
 	{ ONE ", timeout_ms: 5000", 0, 5000, 30000, false, ON_ERROR_MISS },
-	{ ONE ", gutter_ms: 60000", 0, 5000, 60000, true, ON_ERROR_MISS },
-	{ ONE ", gutter_on_hangup: false", 0, 5000, 30000, false, ON_ERROR_MISS },
+	{ ONE ", gutter_ms: 60000", 0, 5000, 60000, false, ON_ERROR_MISS },
+	{ ONE ", gutter_on_hangup: true", 0, 5000, 30000, true, ON_ERROR_MISS },
 	{ ONE ", gutter_ms: 0", 0, 1000, 0, false, ON_ERROR_MISS },
-	{ ONE ", on_error: miss", 0, 5000, 30000, true, ON_ERROR_MISS },
+	{ ONE ", on_error: miss", 0, 5000, 30000, false, ON_ERROR_MISS },
 	{ ONE ", on_error: error", 0, 1000, 0, false, ON_ERROR_ERROR },
 	{ ONE ", failover: ring", 0, 1000, 0, false, ON_ERROR_MISS },
 	{ ONE ", on_rejoin: keep", 0, 1000, 0, false, ON_ERROR_MISS },
 	{ ONE ", auto_eject_hosts: true", 0, 1000, 0, false, ON_ERROR_MISS },
 	{ ONE ", distribution: random", 0, 1000, 0, false, ON_ERROR_MISS },
-	{ ONE, FAILOVER, 1000, 30000, true, ON_ERROR_MISS },
+	{ ONE, FAILOVER, 1000, 30000, false, ON_ERROR_MISS },
 	{ ONE, REPLICATION, 1000, 0, false, ON_ERROR_MISS },
-	{ ONE ", gutter_ms: 20000", REPLICATION, 5000, 20000, true, ON_ERROR_MISS },
+	{ ONE ", gutter_ms: 20000", REPLICATION, 5000, 20000, false, ON_ERROR_MISS },
 	{ CACHE, 0, 5000, 30000, false, ON_ERROR_ERROR },
 	{ CACHE, REPLICATION, 5000, 0, false, ON_ERROR_ERROR },
 	{ CACHE ", rack: a", 0, 1000, 0, false, ON_ERROR_ERROR },
@@ -48,6 +48,10 @@ static const struct row specs[] = {
 	{ STORAGE ", distribution: single", 0, 20000, 0, false, ON_ERROR_CLOSE },
 	{ "protocol: redis, sentinels: ['s:1'], servers: ['h:1:1 a']", 0, 45000, 0, false,
 	  ON_ERROR_ERROR },
+	{ ONE ", default_gutter: true, gutter_ms: 30000", REPLICATION, 1000, 0, false,
+	  ON_ERROR_MISS },
+	{ ONE ", default_gutter: true, gutter_ms: 20000", REPLICATION, 5000, 20000, false,
+	  ON_ERROR_MISS },
 	{ REPLICAS, 0, 20000, 0, false, ON_ERROR_ERROR },
 };
 
@@ -69,6 +73,18 @@ static struct spec *parse(const char *text)
 	return spec;
 }
 
+/* The defaults that are rules, and not only numbers. */
+static void check_same_rules(const struct spec *a, const struct spec *b)
+{
+	ck_assert_int_eq(a->pool->has_default_gutter, b->pool->has_default_gutter);
+	ck_assert_int_eq(a->health.waits_for_timeout, b->health.waits_for_timeout);
+	ck_assert_int_eq(a->health.waits_for_busy, b->health.waits_for_busy);
+	ck_assert_int_eq(a->health.has_default_fall, b->health.has_default_fall);
+	ck_assert_int_eq(a->ejection.has_default_cap, b->ejection.has_default_cap);
+	ck_assert_int_eq(a->ejection.has_default_backoff, b->ejection.has_default_backoff);
+	ck_assert_int_eq(a->ejection.has_default_quarantine, b->ejection.has_default_quarantine);
+}
+
 START_TEST(a_spec_and_its_policy_have_these_values)
 {
 	char text[300];
@@ -81,7 +97,12 @@ START_TEST(a_spec_and_its_policy_have_these_values)
 	char *stored = json_dumps(doc, 0);
 	struct spec *policy = parse(stored);
 	check_pool(policy->pool, &specs[_i]);
-	ck_assert_int_eq(policy->health.waits_for_timeout, spec->health.waits_for_timeout);
+	spec_set_defaults(policy, specs[_i].uses);
+	check_same_rules(policy, spec);
+	json_t *values = spec_to_json(spec), *stored_values = spec_to_json(policy);
+	ck_assert(json_equal(values, stored_values));
+	json_decref(values);
+	json_decref(stored_values);
 	spec_free(&policy);
 	spec_free(&spec);
 	json_decref(doc);
@@ -91,7 +112,7 @@ END_TEST
 
 static const struct row files[] = {
 	{ ONE, 0, 1000, 0, false, ON_ERROR_ERROR },
-	{ ONE ", gutter_ms: 30000", 0, 5000, 30000, true, ON_ERROR_ERROR },
+	{ ONE ", gutter_ms: 30000", 0, 5000, 30000, false, ON_ERROR_ERROR },
 	{ "protocol: redis, " ONE, 0, 20000, 0, false, ON_ERROR_ERROR },
 	{ "protocol: redis, " ONE, FAILOVER, 1000, 0, false, ON_ERROR_ERROR },
 	{ "protocol: redis, gutter_ms: 30000, " ONE, 0, 5000, 30000, false, ON_ERROR_ERROR },

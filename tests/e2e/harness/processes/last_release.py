@@ -12,20 +12,18 @@ import pytest
 
 from .. import env
 
-# Only the benchmark of a cache's life runs 0.4.0, as the last release without a gutter.
-COMMITS = {"0.4.0": "b7eac5ec", "0.6.0": "58adfec0"}
-LAST_VERSION = list(COMMITS)[-1]
+LAST_VERSION, LAST_COMMIT = "0.7.0", "c124d9bf"
 
 
-def programs_of(version: str) -> Path:
-    if version == LAST_VERSION and os.environ.get("OLD_BUILD"):
+def released_programs() -> Path:
+    if os.environ.get("OLD_BUILD"):
         return Path(os.environ["OLD_BUILD"]).resolve()
     # The build has its own time limit, so the test's limit (conftest.py) stops meanwhile.
     time_left = signal.setitimer(signal.ITIMER_REAL, 0)
     try:
-        with open(env.ROOT / "build" / f"{COMMITS[version]}.lock", "w") as lock:
+        with open(env.ROOT / "build" / f"{LAST_COMMIT}.lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # each worker of pytest comes here
-            return build_release(COMMITS[version])
+            return build_release(LAST_COMMIT)
     finally:
         signal.setitimer(signal.ITIMER_REAL, *time_left)
 

@@ -1,19 +1,20 @@
-"""A Redis cache splits only transactions without WATCH, once all hosts can parse that setting."""
+"""A new Redis cache refuses a transaction across servers. An active one keeps its setting."""
 
 import json
 
 import pytest
 
+from harness.checkers.advice import Operator, enters
 from harness.clients.wire import decode
 from harness.env import wait_for
 from harness.pools.operated import OperatedPool
 from harness.pools.promotions import Fleet
 from harness.processes.agent import spec
-from harness.processes.ctl_tree import REFUSED, FileTree
-from harness.processes.last_release import programs_of
+from harness.processes.ctl_tree import FileTree
+from harness.processes.last_release import released_programs
 
 OK = b"+OK\r\n"
-NEW, OLD = "split_unwatched", "per_server"
+UNWATCHED, PER_SERVER = "split_unwatched", "per_server"
 KEYS = [b"key%d" % i for i in range(300)]
 slow = pytest.mark.slow
 
@@ -42,15 +43,57 @@ def check_splits_only_unwatched(proxy):
         assert set(decode(client.resp("MGET", *KEYS))) == {b"split"}
 
 
-def stored_rings_and_policies(pool):
-    return "".join(path.read_text() for folder in ("rings", "policies")
-                   for path in (pool.tree / "pools/p" / folder).glob("[0-9a-f]*"))
+def check_refuses(proxy):
+    with proxy.raw(timeout=60) as client:
+        reply = set_all(client, "refused")
+        assert reply.startswith(b"-CROSSSLOT") and b"'transactions: per_server'" in reply
+        assert b"refused" not in decode(client.resp("MGET", *KEYS))
+
+
+def kept_cache(world, servers, **options):
+    """Its spec omits `transactions`, as that of a cache that 0.7.0 has made."""
+    pool = OperatedPool(world, "redis", servers, mode="cache", transactions=UNWATCHED, **options)
+    pool.ctl("pool", "set", "p", "transactions=", "--wait")
+    assert "transactions" not in (pool.tree / "pools/p/spec").read_text()
+    return pool
+
+
+def test_a_new_cache_refuses_a_transaction_across_servers(world):
+    servers = world.redis(3)
+    pool = OperatedPool(world, "redis", servers[:2], mode="cache")
+    check_refuses(pool.proxies[0])
+    pool.ctl("expand", "p", servers[2].text, "s2", "--wait")
+    check_refuses(pool.proxies[1])
+    here = decode(servers[0].call("KEYS", "key*")) or [KEYS[0]]
+    with pool.proxies[0].raw() as client:
+        assert decode(set_all(client, "together", here)) == [b"OK"] * len(here)
+    assert "transactions" not in pool.ctl("status")
+
+
+@enters("STATE_TRANSACTIONS")
+@pytest.mark.parametrize("value", [UNWATCHED, "atomic"])
+def test_status_names_a_kept_value_until_the_spec_states_one(world, value):
+    pool = kept_cache(world, world.redis(2))
+    operator = Operator(world, f"file:{pool.tree}")
+    assert f"keeps the value {UNWATCHED}" in operator.wait_well()
+    assert "no difference" in pool.ctl("diff", "p")
+    assert "transactions" not in pool.warnings("pool", "set", "p", "timeout_ms=19000", "--dry-run")
+    operator.follow("STATE_TRANSACTIONS", VALUE=value)
+    wait_in_force(pool.proxies, value)
+    assert "transactions" not in operator.wait_well()
+    (check_refuses if value == "atomic" else check_splits_only_unwatched)(pool.proxies[0])
+
+
+def test_a_storage_pool_is_atomic_again_without_the_option(world):
+    pool = OperatedPool(world, "redis", world.redis(2), mode="storage", transactions=PER_SERVER)
+    pool.ctl("pool", "set", "p", "transactions=", "--wait")
+    pool.wait(lambda: "transactions" not in pool.proxies[0].shown()["pools"]["p"], "the default")
+    check_refuses(pool.proxies[0])
 
 
 def test_a_watched_transaction_runs_whole_or_not_at_all(world):
     servers = world.redis(2)
-    pool = OperatedPool(world, "redis", servers, mode="cache")
-    wait_in_force(pool.proxies, NEW)
+    pool = kept_cache(world, servers)
     check_splits_only_unwatched(pool.proxies[0])
     client, other = (world.add(proxy.raw()) for proxy in pool.proxies)
     here, there = (decode(server.call("KEYS", "key*")) for server in servers)
@@ -63,12 +106,12 @@ def test_a_watched_transaction_runs_whole_or_not_at_all(world):
     assert decode(set_all(client, "unwatched")) == [b"OK"] * len(KEYS)
     assert client.resp("RENAME", here[0], there[0]) == OK
 
-    pool.ctl("pool", "set", "p", f"transactions={OLD}", "--wait")
-    wait_in_force(pool.proxies, OLD)
+    pool.ctl("pool", "set", "p", f"transactions={PER_SERVER}", "--wait")
+    wait_in_force(pool.proxies, PER_SERVER)
     assert decode(set_all(client, "stated", watched=KEYS[:1])) == [b"OK"] * len(KEYS)
 
 
-@pytest.mark.parametrize("stated", [{}, {"transactions": OLD}], ids=["omitted", "stated"])
+@pytest.mark.parametrize("stated", [{}, {"transactions": PER_SERVER}], ids=["omitted", "stated"])
 def test_import_keeps_a_stated_value(world, stated):
     tree = FileTree(world)
     tree("init")
@@ -76,15 +119,14 @@ def test_import_keeps_a_stated_value(world, stated):
            "pools": {"p": {"protocol": "redis", "servers": ["127.0.0.1:2:1"], **stated}}}
     tree("import", tree.file("proxy.yml", json.dumps(doc)), "--mode", "cache")
     shown = tree.json("pool", "show", "p")
-    assert shown["spec"]["transactions"] == stated.get("transactions", NEW)
+    assert shown["spec"]["transactions"] == stated.get("transactions", "atomic")
     assert ("transactions" in shown["text"]) == bool(stated)
 
 
 @slow
 def test_it_holds_through_a_ring_change_an_abort_and_a_restart(world):
     servers = world.redis(3)
-    pool = OperatedPool(world, "redis", servers[:2], mode="cache", moving={"keys_per_s": 1})
-    wait_in_force(pool.proxies, NEW)
+    pool = kept_cache(world, servers[:2], moving={"keys_per_s": 1})
     check_splits_only_unwatched(pool.proxies[0])
     pool.begin("expand", "p", servers[2].text, "s2")
     pool.wait_phase("dual")
@@ -104,9 +146,10 @@ def test_it_holds_through_a_ring_change_an_abort_and_a_restart(world):
 @slow
 def test_it_holds_while_a_server_is_ejected(world, plane):
     servers = world.redis(3)
-    plane.set_spec(spec("redis", servers, timeout_ms=20000))
+    plane.set_spec(spec("redis", servers, timeout_ms=20000, transactions=UNWATCHED))
     proxy = plane.proxy(plane.agent(nanny=True))
-    wait_in_force([proxy], NEW)
+    wait_in_force([proxy], UNWATCHED)
+    plane.set_spec(spec("redis", servers, timeout_ms=20000))
     servers[0].kill()
     wait_for(lambda: proxy.ring() == {"s1", "s2"}, 60, "the ejection")
     check_splits_only_unwatched(proxy)
@@ -114,7 +157,7 @@ def test_it_holds_while_a_server_is_ejected(world, plane):
 
 @slow
 def test_it_holds_after_a_promotion(world, plane):
-    fleet = Fleet(world, plane, servers=2, transactions=NEW).start()
+    fleet = Fleet(world, plane, servers=2, transactions=UNWATCHED).start()
     assert fleet.promote()["outcome"] == "done"
     fleet.wait_whole()
     fleet.put(0, 50)
@@ -123,48 +166,18 @@ def test_it_holds_after_a_promotion(world, plane):
 
 @slow
 @pytest.mark.parametrize("first", ["agent", "proxies"])
-def test_the_default_changes_when_the_last_program_is_upgraded(world, first):
+def test_a_cache_of_the_last_release_keeps_its_value(world, first):
     servers = world.redis(3)
-    pool = OperatedPool(world, "redis", servers[:2], mode="cache", programs=programs_of("0.6.0"))
+    pool = OperatedPool(world, "redis", servers[:2], mode="cache", programs=released_programs())
     *early, last = [pool.agent, *pool.proxies] if first == "agent" else [*pool.proxies, pool.agent]
     for process in early:
         pool.upgrade(process)
     pool.use_new_ctl()
-
-    def is_refused():
-        done = pool.try_ctl("pool", "set", "p", f"transactions={NEW}", "--dry-run")
-        assert done.returncode == REFUSED
-        return last.name in done.stderr and "runs 0.6.0" in done.stderr
-    pool.wait(is_refused, "the refusal")
     pool.ctl("expand", "p", servers[2].text, "s2", "--wait")
-    assert in_force(pool.proxies[0]) == OLD and NEW not in stored_rings_and_policies(pool)
+    check_splits_only_unwatched(pool.proxies[0])
 
     pool.upgrade(last)
-    wait_in_force(pool.proxies, NEW)
-    check_splits_only_unwatched(pool.proxies[0])
+    pool.ctl("pool", "set", "p", "timeout_ms=19000", "--wait")
+    pool.wait(lambda: pool.proxies[1].shown()["pools"]["p"]["timeout_ms"] == 19000, "the edit")
+    check_splits_only_unwatched(pool.proxies[1])
     assert "transactions" not in (pool.tree / "pools/p/spec").read_text()
-
-
-@slow
-def test_a_hand_edit_waits_for_an_older_host_until_it_is_deregistered(world, plane):
-    servers = world.redis(2)
-    old = plane.agent_unstarted(id="web2", coordinator=False)
-    old.argv[0] = programs_of("0.6.0") / "twinring-agent"
-    plane.set_spec(spec("redis", servers, timeout_ms=20000))
-    proxy = plane.proxy(plane.agent(id="web1"))
-    old.launch()
-    wait_in_force([proxy], OLD)
-    plane.set_spec(spec("redis", servers, timeout_ms=20000, transactions=NEW))
-    assert "agent web2 runs 0.6.0" in plane.wait_status("rejected")["rejected"]["why"]
-    assert in_force(proxy) == OLD
-    old.kill()
-    plane.delete_tree("agents/web2")
-    wait_in_force([proxy], NEW)
-
-
-@slow
-def test_the_default_goes_back_for_an_older_proxy_that_joins(world):
-    pool = OperatedPool(world, "redis", world.redis(2), mode="cache")
-    wait_in_force(pool.proxies, NEW)
-    pool.run_as(pool.proxies[0], programs_of("0.6.0"))
-    wait_in_force(pool.proxies, OLD)
