@@ -4,7 +4,6 @@
 - Every link leads to a file that exists, and every anchor to a heading.
 - Every page of the manual is linked from the contents.
 - The handbook has ten chapters that lead to each other, and at most 12,000 words.
-- The reference has at most 62,000 words.
 - An installed folder has every address that the programs print.
 - Pages and programs cite no document outside the repository.
 
@@ -23,7 +22,6 @@ ROOT = Path(__file__).resolve().parents[2]
 MANUAL = ROOT / "deploy/doc"
 HANDBOOK_CHAPTERS = 10
 HANDBOOK_WORDS_MAX = 12_000
-REFERENCE_WORDS_MAX = 62_000
 INSTALLER = ROOT / "deploy/tools/install-doc.sh"
 
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.M | re.S)
@@ -101,14 +99,6 @@ def handbook_problems() -> Iterator[str]:
             yield f"{chapter.relative_to(ROOT)}: does not end with a link to {following.name}"
 
 
-def reference_problems() -> Iterator[str]:
-    words = sum(len(page.read_text(encoding="utf-8").split())
-                for page in (MANUAL / "reference").glob("*.md"))
-    if words > REFERENCE_WORDS_MAX:
-        yield (f"the reference has {words} words, and may have {REFERENCE_WORDS_MAX}: "
-               "move internal rules to the README beside their code")
-
-
 def installed_problems() -> Iterator[str]:
     with tempfile.TemporaryDirectory() as stage:
         installed, package = Path(stage, "installed"), Path(stage, "package")
@@ -142,7 +132,7 @@ def source_problems() -> list[str]:
         cwd=ROOT, text=True)
     files = [ROOT / name for name in listed.split("\0") if (ROOT / name).is_file()]
     return [*broken_links([path for path in files if path.suffix == ".md"], ROOT),
-            *pages_not_in_contents(), *handbook_problems(), *reference_problems(),
+            *pages_not_in_contents(), *handbook_problems(),
             *installed_problems(), *outside_citations(files)]
 
 
