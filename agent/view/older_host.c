@@ -44,11 +44,26 @@ enum store_rc older_host_read(struct store_client *c, struct older_host *found_o
 	return rc;
 }
 
+static bool has_unconfined_scripts(const struct pool_spec *p)
+{
+	for (uint32_t i = 0; p != NULL && i < p->users.count; i++)
+		if (redis_user_accepts_unconfined_scripts(p->users.list[i])) return true;
+	return false;
+}
+
+/* The name of a feature that `wanted` turns on, and that the previous release lacks; or NULL. */
+static const char *find_new_feature(const struct spec *wanted, const struct pool_spec *in_force)
+{
+	if (has_unconfined_scripts(wanted->pool) && !has_unconfined_scripts(in_force))
+		return "the rule '" UNCONFINED_SCRIPTS "'";
+	return NULL;
+}
+
 bool older_host_allows(const struct older_host *found, const struct spec *wanted,
 		       const struct pool_spec *in_force, struct err_at *why_out)
 {
-	const char *what =
-	    in_force == NULL && found->kind == OLDER_HOST_FOUND ? "a new pool" : NULL;
+	const char *what = find_new_feature(wanted, in_force);
+	if (in_force == NULL && found->kind == OLDER_HOST_FOUND) what = "a new pool";
 	if (what == NULL || found->kind == OLDER_HOST_NONE) return true;
 	snprintf(why_out->where, sizeof(why_out->where), "pool %.100s", wanted->pool->name);
 	snprintf(why_out->why, sizeof(why_out->why),

@@ -194,6 +194,15 @@ static void warn_of_kept_transactions(struct arena *a, const struct pool_view *v
 	texts_printf(a, &p->warnings, "%s", ADVISE(STATE_TRANSACTIONS, .pool = v->name));
 }
 
+static void warn_of_escaping_users(struct arena *a, const struct pool_spec *active,
+				   struct pool_status *p)
+{
+	for (uint32_t i = 0; active != NULL && i < active->users.count; i++)
+		if (redis_user_escapes_by_scripts(active->users.list[i]))
+			texts_printf(a, &p->warnings, ESCAPING_USER_FORMAT,
+				     redis_user_name(active->users.list[i]));
+}
+
 /* What the pool's own nodes say. */
 static void add_pool(struct store_client *c, const struct pool_view *v, struct fleet_status *f,
 		     json_t *deregistered_at)
@@ -224,6 +233,7 @@ static void add_pool(struct store_client *c, const struct pool_view *v, struct f
 	if (v->state_node.rc == STORE_NO_NODE && view_lacks_init(c))
 		texts_printf(a, &p->warnings, "%s", ADVISE(INIT_LATE, 0));
 	warn_of_kept_transactions(a, v, p);
+	warn_of_escaping_users(a, now, p);
 	add_ejected(c, a, v, p);
 	p->tree.votes = read_votes(c, a, v->name, "votes");
 	p->tree.suspects = read_votes(c, a, v->name, "suspects");

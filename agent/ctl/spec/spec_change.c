@@ -159,6 +159,10 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 					 spec->pool, &at))
 			issues_add(&issues, &at);
 		check_shrink(now, spec, &issues);
+		const struct pool_spec *active = view_goal(now);
+		if (!redis_users_check_scripts(&spec->pool->users, active ? &active->users : NULL,
+					       &at))
+			issues_add(&issues, &at);
 	}
 	if (spec != NULL && c->client != NULL) {
 		if (!replica_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);

@@ -247,6 +247,7 @@ struct redis_user {
 	struct category_rule *category_rules;
 	uint32_t category_rule_count;
 	bool wants_scripts; /* `+@scripting`, or one by its name */
+	bool accepts_unconfined_scripts;
 };
 
 static void patterns_clear(struct patterns *p)
@@ -347,6 +348,7 @@ static bool read_word(struct redis_user *u, const char *rule)
 	else if (strcasecmp(rule, "resetdbs") == 0) database_set_read(&u->databases, "");
 	else if (strcasecmp(rule, "allcommands") == 0) set_category(u, "all", true);
 	else if (strcasecmp(rule, "nocommands") == 0) set_category(u, "all", false);
+	else if (strcasecmp(rule, UNCONFINED_SCRIPTS) == 0) u->accepts_unconfined_scripts = true;
 	else /* ACL LIST may say these; they are about RESTORE on the server */
 		return strcasecmp(rule, "sanitize-payload") == 0 ||
 		       strcasecmp(rule, "skip-sanitize-payload") == 0;
@@ -621,6 +623,36 @@ bool redis_user_may_run_learnt(const struct redis_user *u, uint32_t its_categori
 		if (u->category_rules[i].categories & its_categories)
 			return u->category_rules[i].runs;
 	return u->runs[ID_LEARNT];
+}
+
+bool redis_user_accepts_unconfined_scripts(const struct redis_user *u)
+{
+	return u->accepts_unconfined_scripts;
+}
+
+bool redis_user_escapes_by_scripts(const struct redis_user *u)
+{
+	const bool runs_scripts = u->runs[ID_EVAL] || u->runs[ID_EVALSHA] || u->runs[ID_EVAL_RO] ||
+				  u->runs[ID_EVALSHA_RO] || u->runs[ID_FCALL] ||
+				  u->runs[ID_FCALL_RO];
+	return u->on && runs_scripts && !u->accepts_unconfined_scripts &&
+	       (!u->keys.all || u->databases.is_confined);
+}
+
+bool redis_users_check_scripts(const struct redis_users *users, const struct redis_users *active,
+			       struct err_at *why_out)
+{
+	for (uint32_t i = 0; i < users->count; i++) {
+		const struct redis_user *u = users->list[i];
+		if (!redis_user_escapes_by_scripts(u)) continue;
+		const struct redis_user *was =
+		    active ? redis_users_find(active, slice_of(u->name)) : NULL;
+		if (was && redis_user_same(was, u)) continue;
+		snprintf(why_out->where, sizeof(why_out->where), "redis_users");
+		snprintf(why_out->why, sizeof(why_out->why), ESCAPING_USER_FORMAT, u->name);
+		return false;
+	}
+	return true;
 }
 
 static bool fits_one(const struct patterns *p, struct slice text)

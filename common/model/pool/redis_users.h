@@ -13,7 +13,8 @@
  *
  * One thing differs from Redis. The servers run scripts with the rights of the proxy, and so a
  * script could use any key and any command. That is why `+@all` gives a user no scripts if anything
- * else is kept from him: he needs `+@scripting`, or the name of a command.
+ * else is kept from him: he needs `+@scripting`, or the name of a command. A user who is kept to
+ * some keys or databases also needs our word `unconfined-scripts`.
  *
  * The users of a memcached pool stand in `sasl_users`. Who has logged in may do everything, so
  * their rules are only `#HASH`, `rate=N`, `on` and `off`, and they are `on` if nothing is said.
@@ -25,9 +26,18 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_REDIS_USERS_H
 #define TWINRING_COMMON_MODEL_POOL_REDIS_USERS_H
 
+#include "common/base/err.h"
 #include "common/base/slice.h"
 #include "common/model/document/settings.h"
 #include "common/model/pool/database_set.h"
+
+#define UNCONFINED_SCRIPTS "unconfined-scripts"
+/* Takes the name of a user for which redis_user_escapes_by_scripts() holds. */
+#define ESCAPING_USER_FORMAT                                                                \
+	"user '%.60s' may run scripts, and scripts can read and delete every key of every " \
+	"database. Remove scripts from its rules, or add the word " UNCONFINED_SCRIPTS      \
+	" to accept "                                                                       \
+	"that"
 
 struct redis_user;
 
@@ -72,6 +82,14 @@ bool redis_user_may_all(const struct redis_user *u);
 bool redis_user_may_run(const struct redis_user *u, uint16_t id);
 /* For a command that only servers know. `its_categories`: bits of redis_category_named(). */
 bool redis_user_may_run_learnt(const struct redis_user *u, uint32_t its_categories);
+/* True if its rules have the word UNCONFINED_SCRIPTS. */
+bool redis_user_accepts_unconfined_scripts(const struct redis_user *u);
+/* True if the user may run scripts, is kept to some keys or databases, and lacks that word. */
+bool redis_user_escapes_by_scripts(const struct redis_user *u);
+/* False, with the reason in *why_out, if there is such a user. A user that `active` has with the
+ * same rules does not count. `active` may be NULL. */
+bool redis_users_check_scripts(const struct redis_users *users, const struct redis_users *active,
+			       struct err_at *why_out);
 bool redis_user_may_use_all_keys(const struct redis_user *u);
 bool redis_user_may_use_key(const struct redis_user *u, struct slice key);
 bool redis_user_may_use_channel(const struct redis_user *u, struct slice channel);

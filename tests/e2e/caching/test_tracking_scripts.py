@@ -17,7 +17,8 @@ def server(module_world):
 
 @pytest.fixture(scope="module")
 def proxy(module_world, server):
-    users = {"default": "on nopass ~* &* +@all", "few": "on nopass ~mine:* +@all +@scripting"}
+    users = {"default": "on nopass ~* &* +@all",
+             "few": "on nopass ~mine:* +@all +@scripting unconfined-scripts"}
     return module_world.proxy({"p": pool("redis", [server], redis_users=users,
                                          databases={1: {"prefix": "one:"}}, **PATIENT)})
 

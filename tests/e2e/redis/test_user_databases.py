@@ -105,7 +105,7 @@ def test_a_user_with_the_pools_own_password_has_its_rules(world, default, is_con
 
 
 def test_scripts_must_be_allowed(world):
-    proxy = world.proxy(single(world.redis(1), lua="db=5 +@scripting"))
+    proxy = world.proxy(single(world.redis(1), lua="db=5 +@scripting unconfined-scripts"))
     assert login(world, proxy, "ads", 5).resp("EVAL", "return 1", 0).startswith(b"-NOPERM ")
     assert login(world, proxy, "lua").resp("EVAL", "return 1", 0) == REFUSED
     assert login(world, proxy, "lua", 5).resp("EVAL", "return 1", 0) == b":1\r\n"

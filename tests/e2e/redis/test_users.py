@@ -15,7 +15,7 @@ from harness.processes.successor import Successor
 from redis_words import as_redis_7_0
 
 PASSWORDS = {"app": "a pass", "reader": "b", "news": "c", "boss": "d"}
-RULES = {"app": "~user:* +@all +@scripting -@dangerous -@pubsub", "reader": "~* +@read +multi +exec +discard",
+RULES = {"app": "~user:* +@all +@scripting unconfined-scripts -@dangerous -@pubsub", "reader": "~* +@read +multi +exec +discard",
          "news": "&news:* +@pubsub +psubscribe", "boss": "~* &* +@all"}
 
 
