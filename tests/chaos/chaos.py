@@ -66,9 +66,9 @@ class Chaos:
                                       int(6000 * arguments.slow), only_writes,
                                       arguments.evicting and pool == CACHE)
                         for pool in (CACHE, STORE)}
+        self.reserved = set()  # names of programs and addresses of boxes that somebody is at
         self.features = Features(self)
         self.memory = MemoryWatch(list(self.system.programs()))
-        self.reserved = set()  # names of programs and addresses of boxes that somebody is at
         self.unfit = itertools.cycle(in_turn(unfit_boxes.KINDS, arguments.seed // 2))
         self.restored = 0      # when ZooKeeper came back from its backup
         self.seen = []         # violations that were seen at boxes of the store during the run

@@ -3,6 +3,7 @@
 Each function is an action, and the caller has reserved the server."""
 
 import contextlib
+import json
 import os
 import shutil
 import time
@@ -37,6 +38,28 @@ def has_whole_aof(copy):
         return False
     return info["aof_enabled"] and not any(
         info[name] for name in ("loading", "aof_rewrite_in_progress", "aof_rewrite_scheduled"))
+
+
+def label_if_equal(replicas):
+    """Their label, if all are connected to their primary and have the same data; else None."""
+    with contextlib.suppress(redis.RedisError):
+        infos = [copy.redis().info("replication") for copy in replicas]
+        if all(info.get("master_link_status") == "up" for info in infos) and len(
+                {(info["master_replid"], info["master_repl_offset"]) for info in infos}) == 1:
+            return json.loads(replicas[0].redis().get("twinring:label") or "null")
+    return None
+
+
+def first_master(replicas, seconds):
+    """Returns the first of them to become a master; None when the time is over."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        for copy in replicas:
+            with contextlib.suppress(redis.RedisError):
+                if copy.redis().info("replication")["role"] == "master":
+                    return copy
+        yield 0.1
+    return None
 
 
 def take_snapshot(copy):

@@ -6,6 +6,7 @@ import random
 from caching_clients import caching_clients
 from explanation import JOURNAL_S
 from feature_client import Failed
+from feature_closers import Closer
 from feature_keys import (BinaryKeys, FlushedCache, FlushedDatabase, KeptDatabase, LargeKeys,
                           Transactions)
 from feature_queues import Mover, OtherPopper, Popper, Pusher, Scripts, Streams
@@ -31,6 +32,9 @@ class Features:
                           if kind is not FlushedCache or not run.arguments.evicting)]
         if run.arguments.single:
             self._spread_over_databases(poppers)
+        if run.arguments.replicas:  # in database 0, which has the label
+            self.clients += [Closer(run, random.Random(f"{run.arguments.seed} Closer {host}"), host)
+                             for host in range(len(run.system.hosts))]
 
     def _spread_over_databases(self, poppers):
         databases = itertools.cycle(SINGLE_DATABASES)

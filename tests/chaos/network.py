@@ -33,6 +33,7 @@ class Network:
         run("ip", "link", "set", BRIDGE, "up")
         for ip in (TEST_IP, ZOOKEEPER_IP, *map(box_ip, range(boxes))):
             run("ip", "address", "add", f"{ip}/16", "dev", BRIDGE)
+        self.rules = []  # of iptables, until mend()
         self.routes = []  # (what goes there, as for delay(); arguments of the relay)
         for i in range(boxes):
             for port in ports:
@@ -72,40 +73,43 @@ class Network:
         there = ["INPUT", "-s", host_ip(host), "-d", ip, "-j", "DROP"]
         back = ["OUTPUT", "-s", ip, "-d", host_ip(host), "-j", "DROP"]
         rules = {"there": [there], "back": [back], "both": [there, back]}[direction]
-        for rule in rules:
-            run("iptables", "-w", "-A", *rule)
-        return rules
+        return self._add(rules)
 
     def isolate(self, ip, port, host):
         """Only this host reaches the server: its replicas and the other hosts do not.
         Returns what mend() needs."""
         rules = [["INPUT", "!", "-s", host_ip(host), "-d", ip, "-p", "tcp", "--dport", port, "-j", "DROP"],
                  ["OUTPUT", "!", "-d", host_ip(host), "-s", ip, "-p", "tcp", "--sport", port, "-j", "DROP"]]
-        for rule in rules:
-            run("iptables", "-w", "-A", *rule)
-        return rules
+        return self._add(rules)
 
     def hide(self, host, ip, port):
         """This host does not reach the server. Returns what mend() needs."""
         rule = ["INPUT", "-s", host_ip(host), "-d", ip, "-p", "tcp", "--dport", port, "-j", "DROP"]
         back = ["OUTPUT", "-d", host_ip(host), "-s", ip, "-p", "tcp", "--sport", port, "-j", "DROP"]
-        for each in rule, back:
-            run("iptables", "-w", "-A", *each)
-        return [rule, back]
+        return self._add([rule, back])
 
     def alias(self, host, ip, port, target):
         """This host's new connections to the server lead to `target`. Returns what mend() needs."""
         rule = ["PREROUTING", "-t", "nat", "-s", host_ip(host), "-d", ip, "-p", "tcp",
                 "--dport", port, "-j", "DNAT", "--to-destination", target]
-        run("iptables", "-w", "-A", *rule)
-        return [rule]
+        return self._add([rule])
 
     @staticmethod
     def end_aliased(namespace, ip, port):
         """Connections keep their target when an alias ends. This closes those of one host."""
         run("nsenter", "-t", namespace, "-n", "ss", "--kill", "dst", f"{ip}:{port}")
 
-    @staticmethod
-    def mend(rules):
+    def _add(self, rules):
+        self.rules += rules
+        for rule in rules:
+            run("iptables", "-w", "-A", *rule)
+        return rules
+
+    def mend(self, rules):
         for rule in rules:
             run("iptables", "-w", "-D", *rule)
+            self.rules.remove(rule)
+
+    def disturbs(self, host):
+        """True while a rule names this host, or isolates a server."""
+        return any(host_ip(host) in rule or "!" in rule for rule in list(self.rules))

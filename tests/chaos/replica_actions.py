@@ -10,6 +10,7 @@ import copy_states
 import redis
 from faults import ACTIONS as FAULTS
 from faults import Faults
+from harness.checkers.judge import Violation
 from operator_actions import ACTIONS as OPERATIONS
 from operator_actions import Operator, address
 from settings import CACHE, STORE
@@ -48,9 +49,10 @@ def recovers(actor, box):
     return False
 
 
-def choose_server(actor):
+def choose_server(actor, copies_min=1):
     """(server, box) of a server of the store that no fault is at; or (None, None)."""
-    servers = [s for s in (yield from servers_of(actor)) if s.get("copies") and is_whole(s)]
+    servers = [s for s in (yield from servers_of(actor))
+               if len(s.get("copies") or []) >= copies_min and is_whole(s)]
     for server in actor.random.sample(servers, len(servers)):
         box = actor.system.box_at(server["copies"][0]["address"])
         if actor.free(box.address):
@@ -129,8 +131,8 @@ class ReplicaFaults(Faults):
             yield from self._away(box.program, self.random.choice(["kill", "pause"]),
                                   self.random.choice([0, 0.5, 2, 5, 8, 12]))
 
-    def _copy_fails(self, role, fault):
-        server, box = yield from choose_server(self)
+    def _copy_fails(self, role, fault, copies_min=1):
+        server, box = yield from choose_server(self, copies_min)
         if not server:
             return
         at = self.random.choice([c["address"] for c in server["copies"] if c["role"] == role])
@@ -208,6 +210,34 @@ class ReplicaFaults(Faults):
 
     def replica(self):
         yield from self._copy_fails("replica", self._any_fault())
+
+    def primary_of_equal_replicas(self):
+        """The primary stalls until its replicas have the same data, and dies. Then only their
+        priorities decide."""
+        def fail(primary, seconds):
+            box, began = self.system.box_at(primary.address), time.monotonic()
+            replicas = [copy for copy in box.copies if copy is not primary]
+            self.say(f"{primary.program.name}: stalls, and is killed")
+            primary.program.pause()
+            yield 1
+            label = copy_states.label_if_equal(replicas)
+            primary.program.kill()
+            promoted = yield from copy_states.first_master(replicas, 20)
+            # An operator may have chosen, and a backup may bring such a request back.
+            others = [line for line in self.journal.between(began - RECOVERY_S, time.monotonic())
+                      if "restored from its backup" in line
+                      or label and f"promote {STORE} {label['server']} " in line]
+            if label and promoted and not others:
+                self.counts["judged priorities"] += 1
+                best = min(replicas, key=lambda copy: (copy.priority == 0, copy.priority))
+                if promoted is not best:
+                    self.run.seen.append(Violation(
+                        "PRIORITY", promoted.address, f"is promoted with priority "
+                        f"{promoted.priority}, although {best.address} has {best.priority} and "
+                        f"the same data; at {self.journal.seconds(began):.0f} s", None))
+            yield seconds
+            primary.program.start()
+        yield from self._copy_fails("primary", fail, copies_min=3)
 
     def sick_replica(self):
         yield from self._copy_fails("replica", self._sickness())
@@ -356,6 +386,7 @@ FAULT_ACTIONS = table(
     ReplicaFaults, FAULTS, {"new_disk", "static_pools", "upgrade"},
     [(30, ReplicaFaults.primary), (20, ReplicaFaults.replica), (20, ReplicaFaults.sick_replica),
      (15, ReplicaFaults.primary_beside_sick_replica), (5, ReplicaFaults.all_copies),
+     (30, ReplicaFaults.primary_of_equal_replicas),
      (15, ReplicaFaults.power_cut), (15, ReplicaFaults.slow_command),
      (15, ReplicaFaults.flushing_script), (15, ReplicaFaults.eviction),
      (20, ReplicaFaults.host_without_replicas), (20, ReplicaFaults.two_addresses),

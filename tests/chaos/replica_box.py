@@ -3,7 +3,7 @@
 import json
 
 import redis
-from settings import BOXES, REPLICA_PORTS, STORE
+from settings import BOXES, REPLICA_PORTS, REPLICA_PRIORITIES, STORE
 
 
 class ReplicaBox:
@@ -12,9 +12,11 @@ class ReplicaBox:
 
     def __init__(self, make_box, number, folder, log):
         ports = REPLICA_PORTS[:1 + number % 2]
-        self.copies = [make_box(STORE, number, folder, log)]
+        priorities = (REPLICA_PRIORITIES * BOXES)[number:]
+        self.copies = [make_box(STORE, number, folder, log, priority=priorities[0])]
         self.copies += [make_box(STORE, (number + 1 + i) % BOXES, f"{folder}-{port}",
-                                 f"{log}-{port}", port) for i, port in enumerate(ports)]
+                                 f"{log}-{port}", port, priority=priorities[1 + i])
+                        for i, port in enumerate(ports)]
         self.address = self.copies[0].address
         self.addresses = [copy.address for copy in self.copies]
 

@@ -97,7 +97,8 @@ def report(seed, process, out):
 
 
 def summary(figures):
-    optional = ["promotions", "aborts", "ejections", "reloads", "upgrades", "client hits", "local hits",
+    optional = ["promotions", "judged priorities", "judged closes",
+                "aborts", "ejections", "reloads", "upgrades", "client hits", "local hits",
                 "evictions", "hits", "failed", "old by a host without a session", "old by a late write",
                 "old by a change that no proxy answered", "old before the deletes were sent",
                 "old after notes were lost", "old as a copy",

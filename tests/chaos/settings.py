@@ -5,6 +5,7 @@ Each deviation from a default has its reason: a run takes minutes, an ordinary c
 CACHE, STORE = "cache", "store"  # the two pools: memcached; Redis with mode: storage
 PORTS = {CACHE: 11211, STORE: 6379}
 REPLICA_PORTS = (6380, 6381)  # with --replicas
+REPLICA_PRIORITIES = (0, 10, 100)  # the copies of a server have different ones
 HOSTS = 3
 BOXES = 6        # of each kind
 BOXES_AT_START = 3

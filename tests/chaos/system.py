@@ -54,7 +54,8 @@ class Box:
     """One machine with one memcached or one Redis. What Redis has acknowledged survives kill -9:
     it is in the kernel's cache of its append-only file."""
 
-    def __init__(self, kind, number, folder, log, port=None, evicts=False):
+    def __init__(self, kind, number, folder, log, port=None, evicts=False, priority=100):
+        self.priority = priority
         self.evicts, self.has_evicted = evicts, False
         self.kind, self.number, self.folder = kind, number, folder
         self.ip, self.port = box_ip(number), port or PORTS[kind]
@@ -69,7 +70,8 @@ class Box:
         return ["redis-server", "--bind", self.ip, "--port", self.addr[1], "--dir", self.folder,
                 "--save", "", "--appendonly", "yes", "--protected-mode", "no",
                 "--repl-diskless-sync-delay", "0", "--replica-announce-ip", self.ip,
-                "--replica-announce-port", self.port, *EVICTING_SERVER * self.evicts]
+                "--replica-announce-port", self.port, "--replica-priority", self.priority,
+                *EVICTING_SERVER * self.evicts]
 
     def redis(self):
         return redis.Redis(*self.addr, socket_timeout=10)
