@@ -40,11 +40,17 @@
  * by offset, and only with another such follower. A failed full sync keeps the id and the offset;
  * the model assumes that it ends the backlog, or the agreement, or both.
  *
+ * With PRIORITIES, each copy has a replica-priority of 0, 1 or 2, which may change at any time. Among
+ * the copies that may succeed, the lower number wins, but 0 comes last. Without that flag any of
+ * them wins, which also covers versions, racks and an operator's choice.
+ *
  * Checked:
  *   LOSS       a copy that serves with the highest term has every acknowledged write, except those
  *              that a restarted primary has given up with a gap
  *   OVERWRITE  no copy loses an acknowledged write to a master that lacks it
  *   MORE       a restarted primary goes on only if no other copy had an acknowledged write more
+ *   LAST       priority 0 is promoted only if no copy with another priority may succeed
+ *   BAN        a copy is chosen whenever one may succeed
  *
  * COPIES       2 or 3, the primary included
  * WRITES=n     1 or 2
@@ -56,6 +62,7 @@
  * CHAINS       once, an instance is made to follow a replica
  * FLUSHES      one replica empties itself for a full copy that fails
  * WIPES        once, a script or an eviction deletes our keys at a primary
+ * PRIORITIES   the successor is chosen by replica-priority
  * HOLD, GO_ON  the coordinator has these actions
  * SUCCESSOR    a second coordinator takes over at any step. The first may die, or go on
  * BACKUP       with SUCCESSOR: the second one finds an older tree, from a backup
@@ -700,6 +707,55 @@ inline end_attempt() { d_step { n = 0; mark = 0; kept = 0; best_process = 0; had
 #define MAY_SUCCEED(n) (mark > 0 && RANK(n) >= mark)
 #endif
 
+#define IS_CANDIDATE(n) (REACHES(n) && MAY_SUCCEED(n) && !(n == my.primary && IS_PRIMARY))
+
+#ifdef PRIORITIES
+byte prio[COPIES];
+bool passed_better, banned;
+
+#ifdef BUG_ZERO_IS_LOWEST
+#define PLACE(r) prio[r]
+#else
+#define PLACE(r) (prio[r] == 0 -> 3 : prio[r])
+#endif
+#if defined(BUG_PRIORITY_FIRST)
+#define IS_RANKED(r) (REACHES(r) && MAY_HAVE_CONFIRMED(r))
+#elif defined(BUG_PRIORITY_BANS)
+#define IS_RANKED(r) (IS_CANDIDATE(r) && prio[r] > 0)
+#else
+#define IS_RANKED(r) IS_CANDIDATE(r)
+#endif
+#define IS_BETTER_CANDIDATE(r) (IS_CANDIDATE(r) && prio[r] > 0)
+
+inline rank(r)
+{
+	if :: prio[r] = 0 :: prio[r] = 1 :: prio[r] = 2 fi;
+	if :: IS_RANKED(r) && (n == NOBODY || PLACE(r) < PLACE(n)) -> n = r :: else fi
+}
+
+inline choose_successor()
+{
+	n = NOBODY;
+	rank(0);
+	rank(1);
+#if COPIES > 2
+	rank(2);
+#endif
+	d_step {
+		banned = n == NOBODY && ANY(IS_CANDIDATE);
+		assert(!banned);
+#ifndef BUG_PRIORITY_FIRST
+		passed_better = n != NOBODY && prio[n] == 0 && ANY(IS_BETTER_CANDIDATE);
+		assert(!passed_better);
+#endif
+		prio[0] = 0; prio[1] = 0; prio[LAST] = 0
+	};
+	n != NOBODY
+}
+#else
+inline choose_successor() { choose(n); IS_CANDIDATE(n) }
+#endif
+
 inline promote()
 {
 	d_step { LEADS -> my.term++; commit() };
@@ -710,8 +766,7 @@ inline promote()
 #endif
 	if
 	:: atomic {
-		choose(n);
-		REACHES(n) && MAY_SUCCEED(n) && !(n == my.primary && IS_PRIMARY);
+		choose_successor();
 #ifdef WIPES
 		kept = STAYS(0) | STAYS(1) | STAYS(LAST);
 #endif
