@@ -103,8 +103,9 @@ def test_reads_also_wait_while_the_agent_reads_the_terms_again(world, plane):
         b"new")
 
 
-@pytest.mark.parametrize("event", ["none", *(pytest.param(event, marks=pytest.mark.slow) for event in
-                                             ("backup", "agent restarts", "proxy is upgraded"))])
+@pytest.mark.parametrize("event", ["none"] + [
+    pytest.param(event, marks=pytest.mark.slow)
+    for event in ("backup", "agent restarts", "proxy is upgraded")])
 def test_a_former_primary_serves_no_reads_although_a_replica_answers(world, plane, event):
     site = Site(world, plane, may_coordinate=False, copies=3)
     nearby, backup = site.copies["s0"][2], plane.raw("pools/p/primaries")
