@@ -112,7 +112,8 @@ class Closer(FeatureClient):
         if reply.startswith(b"-"):
             raise Unknown(reply.decode("latin-1"))
         label, pid, found = decode(reply)
-        return label, int(pid), [int(token) for token in found]
+        # A write of an earlier round had another connection, and may run at any time.
+        return label, int(pid), [token for token in map(int, found) if token >= first]
 
     def look_for_trouble(self) -> None:
         """Note the faults that can take a primary from this proxy, though the label stays."""
