@@ -24,8 +24,7 @@ def test_it_keeps_all_data_and_the_priority_class(lab, reuses):
     store.check(closed=len(store.clients))
     assert LAST_VERSION not in release.ctl("--version")
     kept = {pod.name.rpartition("-")[0] for pod in lab.pods() if pod.uid in before}
-    # Reused values keep the short names of the servers' images.
-    assert kept == ({f"{NAME}-cache", f"{NAME}-zookeeper"} if reuses else set())
+    assert kept == {f"{NAME}-cache", f"{NAME}-zookeeper"}
     release.assert_no_pod_was_killed()
     release.apply(VALUES)
     assert lab.get("priorityclass", f"default.{NAME}")["value"] == 1000000

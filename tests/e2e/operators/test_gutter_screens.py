@@ -73,19 +73,19 @@ def test_status_tells_what_the_hosts_report(world):
     assert status(web1={}, web3={"away": True}).startswith("alpha OK ")
 
 
-@pytest.mark.parametrize("listens, users", [
-    ([["alpha"], ["alpha", "beta"], ["beta"]], 2),
-    ([["alpha"], [], ["beta"]], 2),  # the second proxy has only routes
-    ([["beta"], ["beta"], ["beta"]], 3),  # alpha is only behind routes
+@pytest.mark.parametrize("proxies, users", [
+    ([{"listens": ["alpha"]}, {"listens": ["alpha", "beta"]}, {"listens": ["beta"]}], 2),
+    ([{"listens": ["alpha"]}, {"routed": ["alpha"]}, {"routed": ["beta"]}], 2),
+    ([{"listens": ["beta"], "routed": ["alpha"]}] * 3, 3),
 ])
-def test_status_counts_the_hosts_that_may_use_the_pool(world, listens, users):
+def test_status_counts_the_hosts_that_may_use_the_pool(world, proxies, users):
     files = FileTree(world)
     files.alpha()
     files.apply("alpha")
     version = files.json("status")["version"]
-    for host, pools in zip(("web1", "web2", "web3"), listens, strict=True):
+    for host, pools in zip(("web1", "web2", "web3"), proxies, strict=True):
         files.write(f"agents/{host}", json.dumps({"host": host, "proxies": [
-            {"name": "p1", "version": version, "state": "drained", "listens": pools}]}))
+            {"name": "p1", "version": version, "state": "drained", **pools}]}))
         files.write(f"live/{host}", "{}")
     files.write("pools/alpha/gutter/s2/web1",
                 json.dumps({"since": 1700000000000, "away": True, "notes": 0, "lost": False}))
@@ -94,18 +94,21 @@ def test_status_counts_the_hosts_that_may_use_the_pool(world, listens, users):
     assert "web1 cannot reach s2; other hosts may read stale values" in text
 
 
-def test_a_host_counts_if_its_route_reaches_the_pool(world, plane):
-    """web1 has a listener for `p`. web2 has one for another pool, and a route to `p`."""
+@pytest.mark.parametrize("way", ["route", "failover"])
+def test_a_host_counts_if_it_reaches_the_pool_without_a_listener(world, plane, way):
+    """web1 has a listener for `p`. web2 has one for `q`, and another way to `p`."""
     caches = world.memcached(3)
+    options = {"failover": "pool:p"} if way == "failover" else {}
     hosts = Hosts(world, plane, {"p": ("memcached", caches, GUTTER),
-                                 "q": ("memcached", world.memcached(1), {})}, count=1)
+                                 "q": ("memcached", world.memcached(1), options)}, count=1)
     routes = world.dir / "routes.json"
     routes.write_text(json.dumps({"r": {"type": "FailoverRoute", "children": ["PoolRoute|p"]}}))
     hosts.ctl("route", "set", routes, expect=0)
     routed = plane.proxy_unstarted(plane.agent(id="web2", coordinator=False), ["q"])
     config = routed.native()
-    config["listeners"].append({"listen": str(world.dir / "r"), "route": "r",
-                                "protocol": "memcached"})
+    if way == "route":
+        config["listeners"].append({"listen": str(world.dir / "r"), "route": "r",
+                                    "protocol": "memcached"})
     routed.native = lambda: config
     routed.launch()
     hosts.wait_status("2 proxies on 2 hosts, all up to date", expect=0)

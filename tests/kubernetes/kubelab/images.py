@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.env import ROOT, program
+from harness.processes.last_release import LAST_COMMIT, LAST_VERSION
 
 from . import linux
 
@@ -56,11 +57,11 @@ def _zookeeper() -> Image:
 
 
 def find(reference: str, build: Path) -> Image | None:
-    """The registry does not count, nor does the tag, but for Twinring's earlier releases. An Alpine
+    """The registry does not count, nor does the tag, but for Twinring's last release. An Alpine
     image would have other programs."""
     name, _, tag = reference.partition("@")[0].rpartition("/")[2].partition(":")
-    if name == "twinring" and tag in COMMITS:
-        build = ROOT / "build" / COMMITS[tag] / "build/release"
+    if name == "twinring" and tag == LAST_VERSION:
+        build = ROOT / "build" / LAST_COMMIT / "build/release"
     return None if "alpine" in tag else {
         "twinring": _twinring(build),
         "memcached": Image(("memcache", 11211), "memcache", server="memcached",
