@@ -41,9 +41,10 @@ class Target:
                                      f"for {request[:300]!r}") from None
 
 
-def same(targets, request, normal=lambda b: b, **kw):
-    """Every target answers as the first one does; returns that answer."""
-    answers = [normal(t.ask(request, **kw)) for t in targets]
+def same(targets, request, normal=lambda b: b, chunks=None, **kw):
+    """Every target answers as the first one does; returns that answer. The first target gets the
+    request whole: Valkey 9.1.0 hangs on a part of a command behind a blocking one."""
+    answers = [normal(t.ask(request, chunks if i else None, **kw)) for i, t in enumerate(targets)]
     for t, got in zip(targets[1:], answers[1:]):
         if got != answers[0]:
             at = next((i for i, (x, y) in enumerate(zip(got, answers[0])) if x != y),
