@@ -1,7 +1,5 @@
 """Redis 8.8, Valkey 9.1 and their successors, where `make check-servers` finds them."""
 
-import pytest
-
 from harness.processes import programs
 
 FIRST = {"redis": (8, 8), "valkey": (9, 1)}
@@ -9,10 +7,7 @@ FIRST = {"redis": (8, 8), "valkey": (9, 1)}
 
 def find(kind):
     """The program of this kind, "redis" or "valkey". Without one, the test is skipped."""
-    for program in programs.given():
-        if program.name.startswith(kind) and program.version >= FIRST[kind]:
-            return program
-    return pytest.skip(f"SERVERS has no {kind} {'.'.join(map(str, FIRST[kind]))} or later")
+    return programs.at_least(kind, FIRST[kind])
 
 
 def start(world, kind, count=1, options=()):

@@ -7,6 +7,7 @@ import pytest
 from harness.env import free_port, wait_for
 from harness.pools.operated import CTL
 from harness.processes.agent import spec
+from harness.processes import programs
 from harness.processes.proxy import pool
 
 OK = b"+OK\r\n"
@@ -151,7 +152,8 @@ def test_a_server_that_stays_a_replica_serves_reads_on_few_connections(world):
 
 def test_a_cluster_node_is_named_in_the_log_and_in_status(world, plane):
     bus = ["--cluster-port", free_port()]
-    [node] = world.redis(1, options=["--cluster-enabled", "yes", *bus])
+    enabled = programs.cluster_options(programs.identify("redis-server"))
+    [node] = world.redis(1, options=[*enabled, *bus])
     plane.set_spec(spec("redis", [node]))
     proxy = plane.proxy(plane.agent())
     text = "pool p: server s0 is a node of a Redis Cluster"

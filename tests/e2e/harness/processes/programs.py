@@ -7,6 +7,8 @@ import shutil
 import subprocess
 from collections import namedtuple
 
+import pytest
+
 from .servers import Memcached, Redis, start_all
 
 Program = namedtuple("Program", "path protocol name version")
@@ -36,6 +38,22 @@ def given():
     if not words:
         raise ValueError(f"SERVERS is empty, and PATH has none of {', '.join(IN_PATH)}")
     return [identify(word) for word in words]
+
+
+def at_least(kind, version):
+    """The newest "redis" or "valkey" of SERVERS. The test is skipped if that is older than
+    `version`."""
+    found = [p for p in given() if p.name.startswith(kind) and p.version >= version]
+    if not found:
+        pytest.skip(f"SERVERS has no {kind} {'.'.join(map(str, version))} or later")
+    return max(found, key=lambda program: program.version)
+
+
+def cluster_options(program):
+    """What makes a server a Cluster node. Since 8.12, Redis wants to be told that its bus needs no
+    TLS. Ours listen on loopback only."""
+    asks = program.name.startswith("redis") and program.version >= (8, 12)
+    return ["--cluster-enabled", "yes", *["--cluster-bus-port-protected-mode", "no"] * asks]
 
 
 class AnyRedis(Redis):

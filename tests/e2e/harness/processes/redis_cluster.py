@@ -82,7 +82,7 @@ class Node(Redis):
         words = [cluster.program.path, "--bind", self.host, "--port", self.port, "--save", "",
                  "--dir", self.workdir, "--dbfilename", f"{self.name}.rdb",
                  "--appenddirname", f"{self.name}.aof", "--repl-diskless-sync-delay", 0,
-                 "--cluster-enabled", "yes", "--cluster-port", self.bus_port,
+                 *programs.cluster_options(cluster.program), "--cluster-port", self.bus_port,
                  "--cluster-config-file", self.config_path,
                  "--cluster-node-timeout", cluster.node_timeout_ms,
                  "--cluster-require-full-coverage", "yes" if cluster.full_coverage else "no",
