@@ -67,7 +67,7 @@ struct op_info {
 	bool keep_sent;	  /* parse_reply() and merge() need what was sent */
 	uint8_t tags;	  /* enum op_tags; only with keep_sent            */
 	bool scripts;	  /* Redis: it may bring or name Lua scripts      */
-	bool has_cursor;  /* Redis: HSCAN, SSCAN, ZSCAN                   */
+	bool has_cursor;  /* Redis: HSCAN, SSCAN, ZSCAN, PHSCAN           */
 	bool slow;	  /* memcached: servers may need long for it: see LANE_SLOW */
 	bool partial;	  /* MERGE_VALUES: when a part fails, its error comes behind the
 			   * values of the others, in place of END        */

@@ -13,7 +13,7 @@ TABLE = Path(__file__).resolve().parents[2] / "common/proto/redis/resp_commands.
 
 HEAD = """# Redis commands
 
-How the proxy handles each command of Redis 8.8 and Valkey 9.1. Commands of modules and of newer \
+How the proxy handles each command of Redis 8.12 and Valkey 9.2. Commands of modules and of newer \
 versions go to the server that owns their keys. [Redis in detail](redis-details.md) explains how a \
 pool differs from a single Redis.
 """
@@ -26,6 +26,8 @@ Some commands are refused only in certain cases:
 |---|---|
 | `CLIENT TRACKING` | with `ON`, [where changes cannot be tracked](caching.md#client-tracking) |
 | `COPY` | with `DB`, unless the pool has `distribution: single` |
+| `EXEC` | with the conditions of Valkey 9.2, such as `IFEQ`. Use `WATCH` |
+| `BLESS SCAN` | in a database that is a key prefix |
 | `SELECT` | with a nonzero number, unless the pool lists it in `databases` or has \
 `distribution: single` |
 | `SORT`, `SORT_RO` | with patterns in `BY` or `GET`, in a pool with several servers |

@@ -81,7 +81,8 @@ static void put_categories(struct local_reply *a, const struct resp_command *row
  */
 static void put_positions(struct local_reply *a, const struct resp_command *row)
 {
-	bool even = row->rule == RULE_RANGE || row->rule == RULE_PAIRS || row->rule == RULE_COPY;
+	bool even = row->rule == RULE_RANGE || row->rule == RULE_XX || row->rule == RULE_PAIRS ||
+		    row->rule == RULE_COPY;
 	bool none = row->rule == RULE_NONE || row->first == 0;
 	put_int(a, none ? 0 : row->first);
 	put_int(a, none ? 0 : even ? row->last : row->first);

@@ -19,7 +19,7 @@
  * - Offset: OURS_END plus the server's cursor. This form is for a server's cursor of OURS_FIRST or
  *   more, which could otherwise be mistaken for one of the proxy's own. If the sum would overflow,
  *   the client gets a ticket instead. */
-enum { CURSOR_ARGUMENT = 2, PLACE_BITS = 27, RESTART_BITS = 3 };
+enum { PLACE_BITS = 27, RESTART_BITS = 3 };
 enum { TAG_SHIFT = PLACE_BITS + RESTART_BITS, RESTARTS_MAX = (1 << RESTART_BITS) - 1 };
 #define OURS_FIRST (UINT64_C(1) << 45)
 #define OURS_END   (UINT64_C(1) << 47)
@@ -44,6 +44,12 @@ struct key_scan {
 	struct key_cursor cursor;
 };
 
+/* PHSCAN has a path between its key and its cursor. */
+static uint32_t cursor_argument(const struct command *cmd)
+{
+	return cmd->info->id == RESP_PHSCAN ? 3 : 2;
+}
+
 static enum cursor_form read_ticket(uint64_t ticket, struct key_cursor *out)
 {
 	struct large_cursor large;
@@ -61,7 +67,7 @@ static enum cursor_form read_cursor(const struct command *cmd, struct key_cursor
 {
 	uint64_t number = 0;
 	*out = (struct key_cursor){ 0 };
-	if (!slice_number(cmd->argv[CURSOR_ARGUMENT], &number) || number < OURS_FIRST)
+	if (!slice_number(cmd->argv[cursor_argument(cmd)], &number) || number < OURS_FIRST)
 		return CURSOR_PLAIN;
 	if ((number - TICKETS_FIRST) >> LARGE_CURSOR_TICKET_BITS == 0)
 		return read_ticket(number - TICKETS_FIRST, out);
@@ -132,7 +138,7 @@ static void put_with_cursor(const struct command *cmd, struct slice cursor, stru
 {
 	resp_put_head(out, '*', cmd->argc);
 	for (uint32_t i = 0; i < cmd->argc; i++)
-		resp_put_bulk(out, i == CURSOR_ARGUMENT ? cursor : cmd->argv[i]);
+		resp_put_bulk(out, i == cursor_argument(cmd) ? cursor : cmd->argv[i]);
 }
 
 static void put_with_place(const struct command *cmd, uint64_t place, struct scratch *out)

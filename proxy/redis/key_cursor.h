@@ -1,5 +1,5 @@
-/* key_cursor.h - keeps HSCAN, SSCAN and ZSCAN correct when their key moves to another server during
- * the scan.
+/* key_cursor.h - keeps HSCAN, SSCAN, ZSCAN and PHSCAN correct when their key moves to another
+ * server during the scan.
  *
  * A cursor is a position in the hash table of one Redis process. If another process continued from
  * that cursor, it would skip elements. So the cursor that a client gets includes a tag, a short
@@ -29,8 +29,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* Sends HSCAN, SSCAN or ZSCAN (a command with op_info.has_cursor), and translates the cursors of
- * the request and the reply. */
+/* Sends a command with op_info.has_cursor, and translates the cursors of the request and the
+ * reply. */
 void key_cursor_send(struct client_conn *c, const struct route *entry, const struct command *cmd);
 
 /* For a transaction: appends the command, with the client's cursor translated to the server's. */

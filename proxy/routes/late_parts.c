@@ -10,9 +10,12 @@ bool late_parts_announces(const struct op_info *info)
 	case RESP_RPUSH:
 	case RESP_RPUSHX:
 	case RESP_LMOVE:
+	case RESP_LMOVEM:
 	case RESP_RPOPLPUSH:
 	case RESP_XADD:
 	case RESP_ZADD:
+	case RESP_ZMOVE:
+	case RESP_ZMOVEMEMBER:
 	case RESP_PUBLISH:
 	case RESP_SPUBLISH: return true;
 	default: return false;

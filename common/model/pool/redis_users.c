@@ -79,6 +79,7 @@ enum {
 	GROUP_HASH = CAT_HASH,
 	GROUP_HYPERLOGLOG = CAT_HYPERLOGLOG,
 	GROUP_LIST = CAT_LIST,
+	GROUP_PATH_HASH = CAT_PATHHASH,
 	GROUP_PUBSUB = CAT_PUBSUB,
 	GROUP_SCRIPTING = CAT_SCRIPTING,
 	GROUP_SERVER = 0,
@@ -142,6 +143,8 @@ static const struct exception {
 	{ " dbsize lolwut ", CAT_READ, 0 },
 	{ " eval evalsha fcall eval_ro evalsha_ro fcall_ro ", 0, CAT_READ | CAT_WRITE },
 	{ " bzpopmax bzpopmin lastsave role ", CAT_FAST, CAT_SLOW },
+	{ " bless|clear bless|set ", CAT_DANGEROUS, CAT_KEYSPACE },
+	{ " bless|get ", 0, CAT_READ },
 	{ " pubsub|help ", 0, CAT_PUBSUB },
 	{ " clusterscan ", CAT_KEYSPACE | CAT_READ, 0 },
 	{ " vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr "

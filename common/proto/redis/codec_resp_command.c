@@ -137,6 +137,21 @@ resolve_learnt(struct parser *p, const struct codec_limits *limits, struct comma
 	return PARSE_OK;
 }
 
+/* Valkey's EXEC may have conditions on keys, which may be on other servers than the commands. */
+static bool is_exec_condition(struct slice word)
+{
+	return resp_is(word, "ifeq") || resp_is(word, "ifne") || resp_is(word, "nx") ||
+	       resp_is(word, "xx");
+}
+
+static __attribute__((noinline)) void refuse_arity(struct parser *p, struct command *cmd,
+						   const struct resp_command *row)
+{
+	if (row->op.id == RESP_EXEC && is_exec_condition(cmd->argv[1]))
+		resp_unsupported(p, cmd, "'exec' with conditions", "use WATCH");
+	else resp_refuse(p, cmd, "wrong number of arguments for '%s' command", row->op.name);
+}
+
 enum parse_result resp_resolve(struct parser *p, const struct codec_limits *limits,
 			       struct command *cmd)
 {
@@ -153,7 +168,7 @@ enum parse_result resp_resolve(struct parser *p, const struct codec_limits *limi
 		}
 	}
 	if (!resp_arity_fits(row, cmd->argc)) {
-		resp_refuse(p, cmd, "wrong number of arguments for '%s' command", row->op.name);
+		refuse_arity(p, cmd, row);
 		return PARSE_OK;
 	}
 	cmd->info = &row->op;
@@ -234,6 +249,14 @@ static bool rule_range(struct finder *f)
 	uint32_t first = (uint32_t)row->first, step = (uint32_t)row->step;
 	keys_at(f->cmd, first, step, (last - first) / step + 1);
 	return true;
+}
+
+static bool rule_xx(struct finder *f)
+{
+	struct command *cmd = f->cmd;
+	for (uint32_t i = (uint32_t)-f->row->arity; i < cmd->argc; i++)
+		if (resp_is(cmd->argv[i], "xx")) cmd->info = &resp_with_xx(f->row->op.id)->op;
+	return rule_range(f);
 }
 
 static bool rule_pairs(struct finder *f)
@@ -602,6 +625,8 @@ static const struct keyword stream_options[] = {
 	{ "streams", 0, STREAMS },
 	{ "block",   1, BLOCK },
 	{ "count",   1, PLAIN },
+	{ "maxcount", 1, PLAIN },
+	{ "maxsize", 1, PLAIN },
 	{ "group",   2, GROUP },
 	{ "noack",   0, GROUP },
 	{ "claim",   1, PLAIN },
@@ -712,7 +737,8 @@ static bool rule_config(struct finder *f)
 
 static bool rule_one(struct finder *f)
 {
-	return f->limits->one_server || not_here(f, resp_why_text(WHY_ONE_SERVER));
+	if (!f->limits->one_server) return not_here(f, resp_why_text(WHY_ONE_SERVER));
+	return f->row->op.id != RESP_BLESS_SCAN || may_touch_any_key(f);
 }
 
 static bool rule_upkeep(struct finder *f)
@@ -724,6 +750,7 @@ static bool rule_upkeep(struct finder *f)
 static const struct rule rules[RULE_MAX] = {
 	[RULE_NONE] = { rule_none },
 	[RULE_RANGE] = { rule_range },
+	[RULE_XX] = { rule_xx },
 	[RULE_PAIRS] = { rule_pairs },
 	[RULE_COPY] = { rule_copy },
 	[RULE_MOVE] = { rule_move },

@@ -40,9 +40,10 @@ enum {
 };
 
 #define RESP_LETTER(c)
-#define HAS_CURSOR(id) ((id) == RESP_HSCAN || (id) == RESP_SSCAN || (id) == RESP_ZSCAN)
+#define HAS_CURSOR(id) \
+	((id) == RESP_HSCAN || (id) == RESP_SSCAN || (id) == RESP_ZSCAN || (id) == RESP_PHSCAN)
 /* A cursor fits only the server that gave it. A held read may carry such a command. */
-#define TELLS_TAG(id)  (HAS_CURSOR(id) || (id) == RESP_HELD_READ)
+#define TELLS_TAG(id) (HAS_CURSOR(id) || (id) == RESP_HELD_READ)
 
 /* clang-format off */
 static const struct resp_command rows[] = {
@@ -91,6 +92,20 @@ static const struct resp_command broadcast_rows[] = {
 #undef BROADCAST
 };
 
+/* A client sends XX to tell a missing key from an empty answer, so we never invent either. */
+static const struct resp_command xx_rows[] = {
+#define WITH_XX(id, name, arity, how, reply, group) \
+	ROW(id, name, arity, how, OP_KEY, MERGE_NONE, reply, NO, XX, 1, 1, 1, group, NONE, NONE, 0)
+	WITH_XX(SISMEMBER,        "sismember",        -3, RF, INT,   SET)
+	WITH_XX(ZRANGE,           "zrange",           -4, R,  MAYBE, SORTED_SET)
+	WITH_XX(ZRANGEBYLEX,      "zrangebylex",      -4, R,  MAYBE, SORTED_SET)
+	WITH_XX(ZRANGEBYSCORE,    "zrangebyscore",    -4, R,  MAYBE, SORTED_SET)
+	WITH_XX(ZREVRANGE,        "zrevrange",        -4, R,  MAYBE, SORTED_SET)
+	WITH_XX(ZREVRANGEBYLEX,   "zrevrangebylex",   -4, R,  MAYBE, SORTED_SET)
+	WITH_XX(ZREVRANGEBYSCORE, "zrevrangebyscore", -4, R,  MAYBE, SORTED_SET)
+#undef WITH_XX
+};
+
 static const struct resp_command whole_rows[] = {
 	ROW(MSETEX, "msetex", -4, WM, OP_SAME, MERGE_NONE, INT, NO, MSETEX, 0, 1, 2, STRING, NONE,
 	    NONE, 0)
@@ -106,6 +121,11 @@ const struct resp_command *resp_broadcast_at(enum resp_id id)
 const struct resp_command *resp_whole_msetex(void)
 {
 	return &whole_rows[RESP_MSETEX];
+}
+
+const struct resp_command *resp_with_xx(enum resp_id id)
+{
+	return &xx_rows[id];
 }
 
 /* The verbs again, packed for the search: two to a cache line. */
@@ -139,6 +159,7 @@ static const char *const group_names[GROUP_MAX] = {
 	[GROUP_HASH] = "hash",
 	[GROUP_HYPERLOGLOG] = "hyperloglog",
 	[GROUP_LIST] = "list",
+	[GROUP_PATH_HASH] = "pathhash",
 	[GROUP_PUBSUB] = "pubsub",
 	[GROUP_SCRIPTING] = "scripting",
 	[GROUP_SERVER] = "server",
@@ -160,6 +181,7 @@ static const char *const why_texts[WHY_MAX] = {
 	[WHY_ONE_SERVER] = "the answer would be that of one server only",
 	[WHY_REPLICATION] = "it is for replication or migration between servers",
 	[WHY_SWAP] = "it would move the keys of other pools, or the proxy's own keys",
+	[WHY_UNCLEAR] = "it has no keys, and may change a server connection that clients share",
 };
 
 const struct resp_command *resp_command_at(uint32_t id)

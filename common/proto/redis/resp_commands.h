@@ -34,6 +34,7 @@ enum resp_reply {
 enum resp_rule {
 	RULE_NONE,
 	RULE_RANGE,   /* first, last (from the end when negative), step                         */
+	RULE_XX,      /* one key; Valkey's option XX changes the reply for a missing key */
 	RULE_PAIRS,   /* the same, and the arguments must come out even                         */
 	RULE_COPY,    /* a range, but DB needs `distribution: single`                           */
 	RULE_MOVE,    /* a range, only with `distribution: single`                              */
@@ -79,6 +80,7 @@ enum resp_group {
 	GROUP_HASH,
 	GROUP_HYPERLOGLOG,
 	GROUP_LIST,
+	GROUP_PATH_HASH,
 	GROUP_PUBSUB,
 	GROUP_SCRIPTING,
 	GROUP_SERVER,
@@ -102,6 +104,7 @@ enum resp_why {
 	WHY_ONE_SERVER,
 	WHY_REPLICATION,
 	WHY_SWAP,
+	WHY_UNCLEAR,
 	WHY_MAX
 };
 
@@ -209,6 +212,9 @@ const struct resp_command *resp_broadcast_at(enum resp_id id);
 
 /* What MSETEX becomes if it cannot be split. This row also keeps the id and the name. */
 const struct resp_command *resp_whole_msetex(void);
+
+/* What a command with RULE_XX becomes with that option. It keeps the id and the name too. */
+const struct resp_command *resp_with_xx(enum resp_id id);
 
 static inline bool resp_is_broadcast(const struct op_info *info)
 {

@@ -213,7 +213,11 @@ static enum resp_why why_refuse(const struct description *d, bool has_keys)
 	if (description_has(flags, "pubsub") || description_has(categories, "@connection") ||
 	    description_has(categories, "@transaction") || description_has(categories, "@pubsub"))
 		return WHY_CONNECTION;
-	return WHY_NONE;
+	/* It touches no data, so it may keep state in the connection, as HIMPORT PREPARE does. */
+	const bool is_unclear = !has_keys && !description_has(flags, "readonly") &&
+				!description_has(flags, "write") &&
+				!description_has(flags, "module");
+	return is_unclear ? WHY_UNCLEAR : WHY_NONE;
 }
 
 /* The gutter renames the keys of a command of GROUP_STRING, so it must know them all. */

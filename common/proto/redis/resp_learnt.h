@@ -3,8 +3,9 @@
  *
  * A server's reply to COMMAND INFO says whether a command writes, and which arguments are keys.
  * That makes a row like those in resp_commands.def. Refused is what would change a connection that
- * clients share, what administers servers, and, with several servers, what has no keys. A
- * module's @dangerous command needs allow_flush, unless it only reads.
+ * clients share, what administers servers, and, with several servers, what has no keys. Unless it
+ * is a module's, a command without keys must also read or write. A module's @dangerous command
+ * needs allow_flush, unless it only reads.
  *
  * Threads:   a table belongs to one worker.
  * Ownership: the table's. Rows stay until learnt_free(), as requests point to them.

@@ -80,6 +80,7 @@ static const uint8_t sameness[RESP_COUNT] = {
 	[RESP_HKEYS] = SAME_MEMBERS,
 	[RESP_HVALS] = SAME_MEMBERS,
 	[RESP_HGETALL] = SAME_PAIRS,
+	[RESP_PHGETALL] = SAME_PAIRS,
 	[RESP_TTL] = SAME_SECONDS,
 	[RESP_EXPIRETIME] = SAME_SECONDS,
 	[RESP_PTTL] = SAME_MS,
@@ -88,6 +89,11 @@ static const uint8_t sameness[RESP_COUNT] = {
 	[RESP_HPTTL] = SAME_TTLS,
 	[RESP_HEXPIRETIME] = SAME_TTLS,
 	[RESP_HPEXPIRETIME] = SAME_TTLS,
+	[RESP_STTL] = SAME_TTLS,
+	[RESP_SPTTL] = SAME_TTLS,
+	[RESP_SEXPIRETIME] = SAME_TTLS,
+	[RESP_SPEXPIRETIME] = SAME_TTLS,
+	[RESP_PHPREFIXES] = SAME_TYPE, /* it lists fields in each replica's own order */
 	[RESP_SRANDMEMBER] = SAME_TYPE,
 	[RESP_HRANDFIELD] = SAME_TYPE,
 	[RESP_ZRANDMEMBER] = SAME_TYPE,
@@ -109,6 +115,7 @@ static const uint8_t sameness[RESP_COUNT] = {
 	[RESP_HSCAN] = SAME_CURSOR,
 	[RESP_SSCAN] = SAME_CURSOR,
 	[RESP_ZSCAN] = SAME_CURSOR,
+	[RESP_PHSCAN] = SAME_CURSOR,
 };
 
 /* The proxy knows some commands only from a server's reply to COMMAND, and not from its built-in

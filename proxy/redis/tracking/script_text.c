@@ -92,7 +92,8 @@ static bool take_call(struct lua_reader *r)
 	uint32_t key_count = 0;
 	advance(r);
 	if (!row) return false;
-	const bool has_one_key = row->rule == RULE_RANGE && row->first == 1 && row->last == 1;
+	const bool has_one_key =
+	    (row->rule == RULE_RANGE || row->rule == RULE_XX) && row->first == 1 && row->last == 1;
 	const bool is_read =
 	    row->op.access != OP_WRITE && row->op.id != RESP_TIME && row->op.id != RESP_PUBLISH;
 	while (take(r, ",")) {

@@ -30,6 +30,19 @@ static void refuse(struct client_conn *c, const struct command *cmd, const char 
 	scratch_fini(&text);
 }
 
+/* `exec` is a refused EXEC. */
+static void abort_exec(struct client_conn *c, const struct command *exec)
+{
+	const size_t code_bytes = strlen("-ERR ");
+	struct scratch text = { 0 };
+	scratch_puts(&text, SLICE("-EXECABORT Transaction discarded because of: "));
+	scratch_put(&text, exec->error.p + code_bytes, exec->error.n - code_bytes);
+	client_say(c, exec->info, scratch_slice(&text));
+	scratch_fini(&text);
+	client_end_transaction(c);
+	client_end_guard(c);
+}
+
 static void note_slot(struct transaction *t, struct slice key)
 {
 	const uint16_t slot = (uint16_t)(1 + slot_of_key(key));
@@ -61,11 +74,7 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 	const struct codec_limits *limits = &entry->pool->limits;
 	struct transaction *t = transaction_of(c);
 	if (cmd->info->route == OP_REFUSED && resp_is(cmd->argv[0], "exec")) {
-		client_say(
-		    c, cmd->info,
-		    SLICE("-EXECABORT Transaction discarded because of: wrong number of arguments "
-			  "for 'exec' command\r\n"));
-		client_end_transaction(c);
+		abort_exec(c, cmd);
 	} else if (cmd->info->route == OP_REFUSED) {
 		client_spoil_transaction(c);
 		client_say(c, cmd->info, cmd->error);

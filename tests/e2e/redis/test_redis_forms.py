@@ -38,10 +38,14 @@ OWN = {"acl", "auth", "client", "command", "config", "cluster", "info", "lolwut"
        "clusterscan", "commandlog", "hotkeys",  # as "cluster" and "slowlog", but few servers have them
        "waitaof"}  # which Redis 7.0 does not know
 
+# The proxy answers a wrong subcommand of these itself, also if the servers lack the command.
+NEWER_FAMILIES = {"backup", "bless", "himport"}
+
 # Replies of which only the type can be compared.
 RANDOM = {"srandmember", "hrandfield", "zrandmember", "randomkey"}
 CLOCK = {"ttl", "pttl", "expiretime", "pexpiretime", "object|idletime", "xpending",
-         "xinfo|consumers", "xinfo|stream", "httl", "hpttl", "hexpiretime", "hpexpiretime"}
+         "xinfo|consumers", "xinfo|stream", "httl", "hpttl", "hexpiretime", "hpexpiretime",
+         "sttl", "spttl", "sexpiretime", "spexpiretime"}
 # They wait for an element. The argument that says how long; of XREAD it follows BLOCK.
 WAITS = {"blmove": -1, "blpop": -1, "brpop": -1, "brpoplpush": -1, "bzpopmax": -1, "bzpopmin": -1,
          "blmpop": 1, "bzmpop": 1}
@@ -185,6 +189,8 @@ class Compared:
     def may_be_queued_so(self, resp, form, ours, theirs):
         if ours == theirs or not_executed(ours) or NOT_IN_MULTI in ours:
             return True
+        if ours.startswith(b"-ERR unknown subcommand ") and theirs.startswith(b"-ERR unknown command "):
+            return form[0].lower().decode() in NEWER_FAMILIES
         if ours[:1] == b"-":  # its keys cannot be found: Redis says the same, but only when it runs it
             return self._ask(self.single[resp], [form])[0] in (ours, VALKEYS_WORDS.get(ours))
         return theirs.startswith(b"-ERR unknown ")
@@ -214,6 +220,10 @@ class Compared:
                 self.restored.add(form[2])
             else:
                 self.restored.discard(form[2])
+        if name in NEWER_FAMILIES and want.startswith(b"-ERR unknown command "):
+            return reply.startswith(b"-ERR unknown subcommand ")
+        if name == "wait" and reply == b":0\r\n" and want.startswith(b"-ERR value is out of range"):
+            return int(form[1]) < 0  # only Valkey 9.2 refuses that, and the proxy answers as Redis does
         if name == "role" and want[:1] == reply[:1] == b"*":
             return decode(reply)[::2] == decode(want)[::2]  # the offset is each server's own
         if name == "object|encoding" and form[2] in self.restored:
@@ -477,6 +487,11 @@ NOT_LEARNT = """
     monitor object|help pfdebug pfselftest psync publish randomkey replconf replicaof restore role
     save shutdown slaveof sort sort_ro spublish swapdb sync unwatch wait xgroup|help xinfo|help xread
     xreadgroup""".split()
+# The same, of commands that only newer servers have.
+NEWER_NOT_LEARNT = """
+    backup|abort backup|cleanup backup|help backup|list backup|seal backup|start backup|status
+    bless|clear bless|scan bless|set blmovem bzmove himport|discard himport|discardall
+    himport|prepare trimslots""".split()
 
 
 class Renamed(Compared):
@@ -529,8 +544,8 @@ def test_commands_that_only_servers_know(world, seed):
     assert not different, "\n".join(different)
     # Newer servers say that their description of these commands may leave out a key.
     vague = [n for n in ("georadius", "georadiusbymember") if b"incomplete" in single.call("COMMAND", "INFO", n)]
-    dangerous = [n for n in names if n == "trimslots"]  # only newer servers have it
-    assert sorted(set(names) - compared.served) == sorted(NOT_LEARNT + vague + dangerous)
+    newer = [n for n in names if n in NEWER_NOT_LEARNT]
+    assert sorted(set(names) - compared.served) == sorted(NOT_LEARNT + vague + newer)
     undisturbed(proxy)
 
 

@@ -11,6 +11,7 @@ from harness.clients import forms
 from harness.clients.wire import Raw, bulk, command, decode
 from harness.env import free_port, scaled, wait_for
 from harness.pools.walk import Walk
+from harness.processes import programs
 from harness.processes.modules import module_options
 from harness.processes.proxy import pool
 from harness.processes.redis_cluster import RedisCluster
@@ -57,8 +58,8 @@ def info_version(c):
 
 # --- the table ------------------------------------------------------------------------------------
 
-# The proxy counts scripts as reads or writes. Redis leaves that open.
-SCRIPTS = {"eval", "evalsha", "fcall"}
+# The proxy counts these as reads or writes. Redis leaves that open.
+NO_ACCESS = {"eval", "evalsha", "fcall", "bless|get"}
 
 
 def compare_table(world, theirs):
@@ -66,7 +67,8 @@ def compare_table(world, theirs):
     ours = command_facts.ask(c)
     table = {**forms.table(), **{name: f.arity for name, f in ours.items()}}  # with those refused
     theirs = {name: f for name, f in theirs.items() if not name.startswith("cluster|")}
-    assert set(theirs) - set(table) == set()
+    assert set(theirs) - set(table) == set(), "resp_commands.def lacks these commands"
+    del theirs["exec"]  # the proxy refuses Valkey's conditions
     # The table has the most tolerant arity of all servers.
     assert {name for name, f in theirs.items()
             if table[name] != f.arity and not -abs(f.arity) <= table[name] < 0} == set()
@@ -75,26 +77,29 @@ def compare_table(world, theirs):
     assert len(with_keys) > 180
     for name in with_keys:
         assert (name, ours[name].keys) == (name, theirs[name].keys)
-        flags = {"readonly", "write", "movablekeys"} if name not in SCRIPTS else {"movablekeys"}
+        flags = {"readonly", "write", "movablekeys"} if name not in NO_ACCESS else {"movablekeys"}
         assert (name, ours[name].flags & flags) == (name, theirs[name].flags & flags)
         assert (name, ours[name].categories) == (name, theirs[name].categories)
     # These are refused, or have a channel or a cursor where Redis marks a key.
     assert {name for name, f in theirs.items() if f.keys[0]} - set(with_keys) <= {
         "move", "migrate", "pfdebug", "restore-asking", "spublish", "ssubscribe", "sunsubscribe",
-        "clusterscan"}
+        "clusterscan", "blmovem", "bzmove", "himport|set"}
 
 
-@pytest.mark.parametrize("record", ["redis-8.8.0", "valkey-9.1.0"])
+@pytest.mark.parametrize("record", ["redis-8.12.2", "valkey-9.2.2"])
 def test_the_table_has_the_recorded_commands(world, record):
     compare_table(world, command_facts.read(command_facts.RECORDS / f"{record}.txt"))
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_the_table_has_the_commands_of(world, kind):
-    [server] = newer.start(world, kind)
+@pytest.mark.parametrize("program", [p for p in programs.given() if p.protocol == "redis"],
+                         ids=lambda program: program.name)
+def test_the_table_has_the_commands_of(world, program):
+    if program.version < (7, 0):
+        pytest.skip("it does not describe subcommands")
+    [server] = programs.start(world, program)
     facts = command_facts.ask(world.add(server.raw()))
     if os.environ.get("TWINRING_RECORD") == "1":
-        command_facts.write(newer.find(kind).name, facts)
+        command_facts.write(program.name, facts)
     compare_table(world, facts)
 
 

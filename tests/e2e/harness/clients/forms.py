@@ -118,12 +118,15 @@ class Forms:
         self.range = self.random.choice((LEX, SCORES, RANKS))
         self.options = self.random.choice((0.1, 0.3, 0.8))  # how likely each one is
         verb = [self._case(word.encode()) for word in name.split("|")]
-        if name == "msetex" and name not in self.docs:  # the proxy checks its number of keys
-            return verb + [b"1", self._key(), self._string("value")]
-        if name not in self.docs:  # newer than this server
-            count = abs(self.arity[name]) - len(verb)
-            return verb + [self._key()] + [self._string("value") for _ in range(count - 1)]
-        return verb + self._all(self.docs[name].get(b"arguments", []))
+        if name in self.docs:
+            return verb + self._all(self.docs[name].get(b"arguments", []))
+        # The command is newer than this server. The proxy reads numbers of keys, and cursors.
+        if name in ("msetex", "sdiffcard", "sunioncard"):
+            verb.append(b"1")
+        if name == "phscan":
+            return verb + [self._key(), self._string("value"), b"0"]
+        count = max(abs(self.arity[name]) - len(verb), self.arity[name] < 0)
+        return verb + [self._string("value") if i else self._key() for i in range(count)]
 
     # --- structure ---------------------------------------------------------------------------
 

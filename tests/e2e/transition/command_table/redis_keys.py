@@ -24,8 +24,10 @@ SETTINGS = ("notify-keyspace-events", "KEAn", "stream-node-max-bytes", 256,
             "client-output-buffer-limit", "pubsub 0 0 0")
 READS = {"string": ("GET",), "list": ("LRANGE", 0, -1), "set": ("SMEMBERS",), "hash": ("HGETALL",),
          "zset": ("ZRANGE", 0, -1, "WITHSCORES"), "vectorset": ("VCARD",),
-         "array": ("ARSCAN", 0, 99)}
-NEWER_TYPES = ("array", "vectors")  # of Redis 8.8; other servers get a short string instead
+         "array": ("ARSCAN", 0, 99), "pathhash": ("PHPREFIXES", "/a/b/c", "WITHVALUES")}
+# {type: the first server that has it}; other servers get a short string instead
+NEWER_TYPES = {"array": ("redis", (8, 8)), "vectors": ("redis", (8, 8)),
+               "paths": ("valkey", (9, 2))}
 # (is it at the old server, is it or a piece of it at the new one); by phase and place
 WHERE = {"dual": {"untouched": (1, 0), "half": (1, 1), "moved": (0, 1), "deleted": (0, 0)},
          "dual-r": {"untouched": (1, 0), "half-back": (1, 1), "moved": (0, 1), "back": (1, 0)}}
@@ -46,6 +48,7 @@ def making(kind, variant, size):
         return [("VADD", "VALUES", 2, 1, i, name) for i, name in numbered[:3]]
     return [{
         "array": ("ARSET", variant, *names[:4]),
+        "paths": ("PHMSET", "/a", "FIELDS", 1, "f", variant, "/a/b", "FIELDS", 1, "g", "y"),
         "string": ("SET", b"1%d" % variant + b"".join(more)),
         "short": ("SET", b"10 filler"),
         "hll": ("PFADD", *names[:4], *range(200 * len(more))),
@@ -69,7 +72,8 @@ class RedisKeys:
         self.world, self.server = world, programs.identify(path)
         self.program = self.server.name
         self.has_field_lifetimes = self.server.version >= (7, 4)
-        self.has_newer_types = self.program.startswith("redis") and self.server.version >= (8, 8)
+        self.lacked_types = {name for name, (kind, version) in NEWER_TYPES.items()
+                             if not self.program.startswith(kind) or self.server.version < version}
         self.expiry_ms = int(time.time() * 1000) + 10 * HOUR_MS
         self.dumps, self.plain = {}, None
 
@@ -103,7 +107,7 @@ class RedisKeys:
 
     def dump(self, *shape):
         """The value of a key of this type, variant and size, for RESTORE."""
-        if shape[0] in NEWER_TYPES and not self.has_newer_types:
+        if shape[0] in self.lacked_types:
             shape = ("short", *shape[1:])
         if shape not in self.dumps:
             commands = [(*(verb if isinstance(verb, tuple) else [verb]), "new", *rest)

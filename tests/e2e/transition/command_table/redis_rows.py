@@ -128,7 +128,7 @@ VIEWED = {
         READONLY | READWRITE | ACL x | CLIENT x | CONFIG x | FUNCTION x | LATENCY x | MEMORY x
         MODULE x | OBJECT x | PUBSUB x | SCRIPT x | SLOWLOG x | XGROUP x | XINFO x
         LATENCY RESET | LATENCY LATEST | LATENCY HISTORY command
-        CLUSTERSCAN 0 | COMMANDLOG x | HOTKEYS x""",
+        CLUSTERSCAN 0 | COMMANDLOG x | HOTKEYS x | BACKUP x | BLESS x | HIMPORT x""",
 }
 # The proxy answers these itself, also for a server that is older than they are.
 NEWER = "CLIENT SETINFO lib-name x | CLIENT NO-TOUCH off | WAITAOF 0 0 0 | CLIENT CAPA redirect"
@@ -148,7 +148,18 @@ ARSEEK <array> 7 | ARSET <array> 2 x y
 VADD <vectors> VALUES 2 5 1 new | VCARD <vectors> | VDIM <vectors> | VEMB <vectors> a
 VGETATTR <vectors> a | VISMEMBER <vectors> a | VRANGE <vectors> - + | VREM <vectors> a
 VSETATTR <vectors> a {} | VSIM <vectors> ELE a COUNT 1
-COMMANDLOG HELP | HOTKEYS HELP"""
+COMMANDLOG HELP | HOTKEYS HELP | BACKUP HELP | BITRANGEINTARRAY <string> 0 -1
+BLESS SET <list> NO-EVICT | BLESS CLEAR <list> NO-EVICT | BLESS GET <list>
+LMOVEM <list> <list> LEFT RIGHT COUNT 2 BULK | SDIFFCARD 2 <set> <set> | SUNIONCARD 2 <set> <set>
+ZMOVE <zset> <zset> MIN COUNT 2 | ZMOVEMEMBER <zset> <zset> MEMBERS 1 a
+SADDEX <set> EX 7200 MEMBERS 1 new | SEXPIRE <set> 7200 MEMBERS 1 a | SPERSIST <set> MEMBERS 1 a
+SEXPIREAT <set> $later_s MEMBERS 1 a | SPEXPIRE <set> 7200000 MEMBERS 1 a
+SPEXPIREAT <set> $later_ms MEMBERS 1 a | SEXPIRETIME <set> MEMBERS 1 a | STTL <set> MEMBERS 1 a
+SPEXPIRETIME <set> MEMBERS 1 a | SPTTL <set> MEMBERS 1 a
+PHDEL <paths> /a f | PHGET <paths> /a f | PHGETALL <paths> /a | PHMGET <paths> /a FIELDS 1 f
+PHMSET <paths> /c FIELDS 1 f x | PHPATHCOUNT <paths> | PHPATHDEL <paths> /a WITHSUBPATHS
+PHPATHEXISTS <paths> /a | PHPATHSCAN <paths> 0 | PHPREFIXES <paths> /a/b/c | PHSCAN <paths> /a 0
+PHSET <paths> /a FIELDS 1 f x | SISMEMBER <set> a XX | ZRANGE <zset> 0 1 XX"""
 MODERN_VIEWED = "VINFO <vectors> | VLINKS <vectors> a | VRANDMEMBER <vectors> 2"
 # Of module_commands.c: the proxy asks a server about them.
 LEARNT = "SAMPLE.APPEND <string> x | SAMPLE.STRLEN <string> | SAMPLE.DEL <list>"
@@ -172,10 +183,13 @@ debug failover migrate move pfdebug pfselftest psync replconf replicaof
 restore-asking shutdown slaveof swapdb sync script|debug acl|cat acl|deluser acl|dryrun acl|genpass
 acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users trimslots
 client|import-source commandlog|get commandlog|len commandlog|reset hotkeys|get hotkeys|reset
-hotkeys|start hotkeys|stop"""
+hotkeys|start hotkeys|stop acl|delrole acl|digest acl|getrole acl|roles acl|setrole backup|abort
+backup|cleanup backup|list backup|seal backup|start backup|status blmovem bzmove config|info
+himport|discard himport|discardall himport|prepare himport|set"""
 FOR_ONE_SERVER = """
 bgrewriteaof bgsave save lastsave function|dump function|stats latency|doctor latency|graph
-latency|histogram memory|doctor memory|malloc-stats memory|purge memory|stats script|show"""
+latency|histogram memory|doctor memory|malloc-stats memory|purge memory|stats script|show
+bless|scan"""
 
 
 def texts(block):
