@@ -40,13 +40,15 @@ static unsigned rights_named(struct slice name)
 	return 0;
 }
 
-/* Parse the next line of ACL LIST, which is "user NAME RULE...". Later rules override earlier ones.
- * Selectors, in parentheses, come last and are ignored. */
+/* Parse the next line "user NAME RULE..." of ACL LIST. Valkey also lists its roles there. Later
+ * rules override earlier ones. Selectors, in parentheses, come last and are ignored. */
 static bool next_user(struct resp_cursor *list, struct listed_user *out)
 {
-	if (list->left == 0) return false;
-	struct slice line = resp_text(resp_next(list));
-	next_word(&line);
+	struct slice line;
+	do {
+		if (list->left == 0) return false;
+		line = resp_text(resp_next(list));
+	} while (!slice_eq(next_word(&line), SLICE("user")));
 	*out = (struct listed_user){ .name = next_word(&line) };
 	while (line.n > 0 && line.p[0] != '(') {
 		const struct slice rule = next_word(&line);

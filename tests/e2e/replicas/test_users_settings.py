@@ -5,6 +5,7 @@ import pytest
 from harness.clients.wire import decode
 from harness.env import patience, wait_for
 from harness.pools.promotions import OK, FiledRedis, Fleet, fleet_of
+from harness.processes import programs
 
 slow = pytest.mark.slow
 USERS = {"backup": "-@all +sync +psync +replconf +ping", "half": "-@all +sync", "admin": "+@all",
@@ -55,6 +56,21 @@ def test_a_user_that_was_restricted_or_deleted_gets_nothing_back(world, plane):
     fleet.wait_whole()
     del before["half"]
     assert rights(old) == {**before, "admin": (False, False)}
+
+
+def test_a_role_is_not_taken_for_a_user(world, plane):
+    fleet = Fleet(world, plane, program=programs.at_least("valkey", (9, 2)).path)
+    for copy in fleet.copies["s0"]:
+        for role in "operators", "reader":
+            assert copy.call("ACL", "SETROLE", role, "+@all") == OK
+        assert copy.call("ACL", "SETUSER", "reader", "on", ">word", "+@read") == OK
+    fleet.start()
+    old = fleet.primary()
+    assert fleet.promote()["outcome"] == "done"
+    fleet.wait_whole()
+    assert rights(old) == {"reader": (False, False)}
+    for copy in fleet.copies["s0"]:
+        assert b"operators" not in copy.call("ACL", "USERS")
 
 
 @pytest.mark.parametrize("restarts", [False, pytest.param(True, marks=slow)])
