@@ -1,8 +1,10 @@
-/* field_ttls.h - asks Redis for the earliest expiry among the hash fields that a read covers.
+/* field_ttls.h - asks Redis for the earliest expiry among the hash fields, or the set members,
+ * that a read covers.
  *
- * Since Redis 7.4 a field can have a TTL of its own. The server sends an invalidation only when it
- * actually deletes the field, which can be some time after the field has expired. So the cache must
- * know the TTL, or it would serve an expired field until the invalidation arrives.
+ * Since Redis 7.4 a field can have a TTL of its own, and since 8.12 a member; "field" means both
+ * here. The server sends an invalidation only when it actually deletes the field, which can be some
+ * time after the field has expired. So the cache must know the TTL, or it would serve an expired
+ * field until the invalidation arrives.
  *
  * Threads:   the worker's own.
  * Ownership: a struct ttl_question frees itself when it is answered, or when its connection closes.
@@ -23,8 +25,8 @@ typedef void field_ttl_fn(void *ctx, int64_t ttl_ms, bool lacks_field);
 
 /* Asks for the TTLs over `l`, the connection that carries the server's invalidations. That
  * connection must be ready, and must be tracking the key. `read` must stay valid until the answer.
- * If `read` is not a hash command, or if the server does not support TTLs on fields, this returns
- * NULL and never calls `fn`. */
+ * If `read` is not a command of hashes or sets, or if the server does not support such TTLs, this
+ * returns NULL and never calls `fn`. */
 struct ttl_question *field_ttls_ask(struct report_link *l, const struct cached_read *read,
 				    field_ttl_fn *fn, void *ctx);
 /* After this, `fn` will not be called. */

@@ -345,7 +345,8 @@ static void link_open(struct report_link *l)
 	const struct dest *d = l->dest;
 	const struct credentials login = credentials_of(d->pool->spec, d->server->spec);
 	l->addr = *address_in_use(d);
-	l->has_worked = l->lacks_field_ttls = l->is_outdated = false;
+	l->has_worked = l->is_outdated = false;
+	l->lacks_ttls[TIMED_HASH] = l->lacks_ttls[TIMED_SET] = false;
 	if (l->addr.len == 0 || link_is_fenced(l) || is_denied_by_dns(d)) return;
 	const struct address_list addresses = { .items = { l->addr }, .count = 1 };
 	const struct server_peer peer = {

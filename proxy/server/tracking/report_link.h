@@ -47,6 +47,9 @@ struct report_wait {
 	LIST_ENTRY(report_wait) of_link;
 };
 
+/* The types whose elements can have TTLs. */
+enum timed_type { TIMED_HASH, TIMED_SET, TIMED_TYPES };
+
 struct report_link {
 	const struct report_link_ops *ops;
 	struct core *core;
@@ -71,8 +74,9 @@ struct report_link {
 	/* The link is silent, or has failed before it became ready. So requests should not wait for
 	 * it. */
 	bool keeps_failing;
-	bool lacks_field_ttls; /* the server has rejected HPTTL on this connection */
-	bool has_warned_of_hashes;
+	bool
+	    lacks_ttls[TIMED_TYPES]; /* the server has rejected HPTTL or SPTTL on this connection */
+	bool has_warned_of_ttls[TIMED_TYPES];
 	char *refusal;	   /* the error with which the server has refused tracking; or NULL */
 	uint64_t fresh_us; /* all changes before this time have been reported */
 	uint64_t ping_count, pong_count;

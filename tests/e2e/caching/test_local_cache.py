@@ -118,25 +118,30 @@ def test_no_value_outlives_its_lifetime(world):
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
-@pytest.mark.parametrize("read", ["HGET h brief", "HMGET h kept brief", "HGETALL h", "HVALS h"])
+@pytest.mark.parametrize("read", ["HGET h brief", "HMGET h kept brief", "HGETALL h", "HVALS h",
+                                  "SISMEMBER h value", "SMISMEMBER h kept value", "SMEMBERS h"])
 def test_no_field_outlives_its_lifetime(world, program, read):
     server = world.add(AnyRedis(world.dir, world.name("redis"), program)).launch()
-    if b"unknown command" in server.call("HPEXPIRE"):
-        pytest.skip("fields have lifetimes from Redis 7.4 on")
+    writes = {"H": [("HSET", "h", "kept", 1, "brief", "value"),
+                    ("HPEXPIRE", "h", 2000, "FIELDS", 1, "brief")],
+              "S": [("SADD", "h", "kept", "value"),
+                    ("SPEXPIRE", "h", 2000, "MEMBERS", 1, "value")]}[read[0]]
+    if b"unknown command" in server.call(writes[1][0]):
+        pytest.skip("fields have lifetimes from Redis 7.4 on, and members from 8.12 on")
     server.call("CONFIG", "SET", "hz", 1)
     proxy = world.proxy(described([server]))
     c = world.add(proxy.raw())
 
     def cached():
         began = time.monotonic()
-        c.resp_all([("HSET", "h", "kept", 1, "brief", "value"),
-                    ("HPEXPIRE", "h", 2000, "FIELDS", 1, "brief")])
+        c.resp_all(writes)
 
         def read_in_time():
             reply = c.resp(*read.split())
             unless_disturbed(time.monotonic() < began + 1.99, "the field may have expired")
             return reply
-        assert b"value" in warm(proxy, read_in_time)
+        reply = warm(proxy, read_in_time)
+        assert b"value" in reply or reply.endswith(b":1\r\n")
         return began
     began = undisturbed(cached)
     end = time.monotonic() + 2.01
