@@ -14,7 +14,11 @@ tests=(tests/e2e/transition/server_programs.py
 	tests/e2e/cluster/test_cluster_{caching,replica_reads,routes}.py
 	tests/e2e/cluster/test_cluster_resharding.py
 	tests/e2e/redis/test_server_databases.py
-	tests/e2e/redis/test_{newer,servers}_commands.py
+	tests/e2e/redis/test_{newer,newest,servers}_commands.py
+	tests/e2e/transition/test_key_attributes.py
+	tests/e2e/dynomite/test_rack_attributes.py
+	tests/e2e/backup/test_restore.py::test_keys_keep_their_flags_and_members_their_deadlines
+	tests/e2e/replicas/test_users_settings.py::test_a_role_is_not_taken_for_a_user
 	tests/e2e/redis/test_redis_forms.py::test_a_cluster_in_and_out_of_transactions)
 if [ -z "$(deploy/install-deps.sh -n long)" ]; then
 	tests+=(tests/e2e/cluster/test_cluster_jobs.py)

@@ -66,6 +66,9 @@ static const struct needed_command rows[] = {
 	{ "RESTORE", KEY("string") " 0 x", NEED_DUMPS, IN_SCRIPT },
 	{ "HPTTL", KEY("hash") " FIELDS 1 f", NEED_FIELD_TTLS, IN_SCRIPT },
 	{ "HPEXPIREAT", KEY("hash") " 1 FIELDS 1 f", NEED_FIELD_TTLS, IN_SCRIPT },
+	{ "SPTTL", KEY("set") " MEMBERS 1 x", NEED_MEMBER_TTLS, IN_SCRIPT },
+	{ "SPEXPIREAT", KEY("set") " 1 MEMBERS 1 x", NEED_MEMBER_TTLS, IN_SCRIPT },
+	{ "BLESS", " GET" KEY("string"), NEED_BLESS, IN_SCRIPT },
 	{ "PUBLISH", " " REDIS_QUIET_CHANNEL " end", NEED_QUIET, IN_SCRIPT },
 	{ "EXISTS", " ~no-pattern-names-this-key~", NEED_ANY_KEY, IN_SCRIPT },
 	{ "PING", "", NEED_ALWAYS, ALONE },
@@ -123,12 +126,12 @@ static void trial_on_script(void *ctx, const struct server_answer *a)
 		if (rows[i].place != IN_SCRIPT) continue;
 		const struct slice error = resp_text(resp_next(&rest));
 		if (error.n == 0) continue;
-		/* If the server does not know HPTTL and HPEXPIREAT, its hash fields have no TTLs,
-		 * so a move loses nothing. If the server knows these commands but forbids them, its
-		 * fields may have TTLs that we cannot copy. In this second case, record the refusal
-		 * under NEED_ALWAYS, which rules out a ring change. */
-		const bool forbidden =
-		    rows[i].need == NEED_FIELD_TTLS && !memmem(error.p, error.n, "Unknown", 7);
+		/* If the server does not know the commands of an attribute, such as HPTTL, no key
+		 * has that attribute, so a move loses nothing. If the server knows them but forbids
+		 * them, keys may have attributes that we cannot copy. In this second case, record
+		 * the refusal under NEED_ALWAYS, which rules out a ring change. */
+		const bool forbidden = redis_need_is_attribute(rows[i].need) &&
+				       !memmem(error.p, error.n, "Unknown", 7);
 		record_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,
 			    error);
 	}

@@ -24,11 +24,13 @@ enum redis_need {
 	NEED_LISTS,
 	NEED_SORTED_SETS,
 	NEED_STREAMS,
-	NEED_DUMPS,	 /* to copy a whole key with DUMP and RESTORE */
-	NEED_FIELD_TTLS, /* to copy the TTLs of hash fields */
-	NEED_ANY_KEY,	 /* to access every key; refused if an ACL limits the user to some keys */
-	NEED_KILL,	 /* to close the connections of deregistered proxies */
-	NEED_TRACKING,	 /* to be notified of new keys */
+	NEED_DUMPS,	  /* to copy a whole key with DUMP and RESTORE */
+	NEED_FIELD_TTLS,  /* to copy the TTLs of hash fields */
+	NEED_MEMBER_TTLS, /* to copy the TTLs of set members */
+	NEED_BLESS,	  /* to copy the flags that protect keys from eviction */
+	NEED_ANY_KEY,	  /* to access every key; refused if an ACL limits the user to some keys */
+	NEED_KILL,	  /* to close the connections of deregistered proxies */
+	NEED_TRACKING,	  /* to be notified of new keys */
 	NEED_INFO,
 	NEED_TOKENS, /* to notice a restart without INFO */
 	NEED_SNAPSHOTS,
@@ -73,6 +75,12 @@ void redis_trial_fini(struct redis_trial *t);
 static inline bool redis_lacks(const struct redis_lacks *l, enum redis_need need)
 {
 	return l->commands[need][0] != '\0';
+}
+
+/* True if the need is for something that keys have only on newer servers. */
+static inline bool redis_need_is_attribute(enum redis_need need)
+{
+	return need == NEED_FIELD_TTLS || need == NEED_MEMBER_TTLS || need == NEED_BLESS;
 }
 
 /* Returns the Redis type, as TYPE names it, that this need is about. Returns NULL if the need is

@@ -21,6 +21,8 @@ ACL_RULE = re.compile(r"^ACL SETUSER twinring .*$", re.M)
 CONDITIONS = {
     "NEED_ALWAYS": "always",
     "NEED_FIELD_TTLS": "if the server supports TTLs on hash fields",
+    "NEED_MEMBER_TTLS": "if the server supports TTLs on set members",
+    "NEED_BLESS": "if the server has it: `BLESS GET`, and `BLESS SET` for blessed keys",
     "NEED_STRINGS": "for strings",
     "NEED_LISTS": "for lists",
     "NEED_SORTED_SETS": "for sorted sets",
@@ -37,7 +39,9 @@ OTHER_ROWS = """\
 """
 OTHER_RIGHTS = ["script", "select"]
 # Older servers refuse a rule that names a newer command, such as HPTTL, but accept its category.
-CATEGORIES = {"H": "@hash", "X": "@stream"}
+# The categories of BLESS are too wide for that, so the page names it below the rule.
+CATEGORIES = {"NEED_FIELD_TTLS": "@hash", "NEED_MEMBER_TTLS": "@set", "NEED_STREAMS": "@stream"}
+UNNAMED = re.compile("H.*|BLESS|SADD|SCARD|SMEMBERS|SSCAN")
 
 
 def commands_by_need() -> dict[str, list[str]]:
@@ -61,8 +65,9 @@ def table(commands: dict[str, list[str]]) -> str:
 
 
 def acl_rule(commands: dict[str, list[str]]) -> str:
-    rights = {CATEGORIES.get(name[0], name.lower())
-              for need in CONDITIONS for name in commands[need]}
+    rights = {CATEGORIES.get(need, name.lower())
+              for need in CONDITIONS for name in commands[need] if not UNNAMED.fullmatch(name)}
+    rights |= set(CATEGORIES.values())
     return "ACL SETUSER twinring on >PASSWORD ~* +" + " +".join(sorted({*rights, *OTHER_RIGHTS}))
 
 

@@ -44,7 +44,8 @@ static void read_texts(struct slice reply)
 	struct slice replies = resp_elements(reply);
 	struct redis_dump dump;
 	redis_text_read_has_mark(replies, import.mark);
-	if (!redis_text_read_next(&replies, 0, &dump)) return;
+	if (!redis_text_read_next(&replies, &(struct text_read){ .asks_bless = true }, &dump))
+		return;
 	check_inside(dump.value, reply);
 	assert(dump.value.n > 2 && dump.left_ms >= -1);
 }

@@ -83,8 +83,8 @@ static void on_info(void *ctx, const struct server_answer *answer)
 	struct slice info = resp_text(answer->bytes);
 	if (!info.p) return;
 	redis_info_copy(info, "run_id", f->run_id, sizeof(f->run_id));
-	if (!redis_info_copy(info, "valkey_version", f->version, sizeof(f->version)))
-		redis_info_copy(info, "redis_version", f->version, sizeof(f->version));
+	f->is_valkey = redis_info_copy(info, "valkey_version", f->version, sizeof(f->version));
+	if (!f->is_valkey) redis_info_copy(info, "redis_version", f->version, sizeof(f->version));
 	redis_info_copy(info, "maxmemory_policy", f->policy, sizeof(f->policy));
 	f->has_aof = redis_info_is(info, "aof_enabled", "1");
 	f->has_snapshot = redis_info_shows_snapshot(info);
@@ -104,8 +104,11 @@ static void on_hello(void *ctx, const struct server_answer *answer)
 	struct surveyed *f = &((struct asked_server *)ctx)->facts;
 	if (!has_replied(ctx, answer) || resp_is_error(answer->bytes)) return;
 	const struct slice version = resp_text(resp_member(answer->bytes, SLICE("version")));
-	if (!f->version[0] && version.n > 0 && version.n < sizeof(f->version))
+	if (!f->version[0] && version.n > 0 && version.n < sizeof(f->version)) {
 		snprintf(f->version, sizeof(f->version), "%.*s", (int)version.n, version.p);
+		f->is_valkey = slice_eq(resp_text(resp_member(answer->bytes, SLICE("server"))),
+					SLICE("valkey"));
+	}
 	if (!f->master[0] &&
 	    slice_eq(resp_text(resp_member(answer->bytes, SLICE("role"))), SLICE("replica")))
 		snprintf(f->master, sizeof(f->master), "another server");

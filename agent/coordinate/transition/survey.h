@@ -38,6 +38,7 @@ struct surveyed {
 	bool refuses;  /* without `answers`: it lives, but sends errors or is too slow */
 	char why[200]; /* why it does not answer */
 	char run_id[48], version[24], policy[32];
+	bool is_valkey;			     /* `version` is that of Valkey */
 	char master[100];		     /* host:port; "": it is a master */
 	struct replication_position copied;  /* from its former master, when it was promoted */
 	struct replication_position written; /* when the restart watch last reached it       */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/scratch.h"
+#include "common/proto/redis/redis_version.h"
 
 enum { CLOCK_WARNING_MS = 5000 };
 
@@ -101,9 +102,27 @@ static void warn_of_differences(const struct warning_text *n)
 {
 	if (first_with(n, NEED_FIELD_TTLS, false))
 		warn_of_lack(n, NEED_FIELD_TTLS, "hashes whose fields have TTLs cannot move there");
+	if (first_with(n, NEED_MEMBER_TTLS, false))
+		warn_of_lack(n, NEED_MEMBER_TTLS, "sets whose members have TTLs cannot move there");
+	if (first_with(n, NEED_BLESS, false))
+		warn_of_lack(n, NEED_BLESS, "blessed keys cannot move there");
 	if (first_with(n, NEED_FUNCTIONS, false))
 		warn_of_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
 	warn_of_modules(n);
+}
+
+static void warn_of_versions(const struct warning_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!redis_version_is_newer_than_table(slice_of(f->version), f->is_valkey))
+			continue;
+		add_warning(
+		    n,
+		    "%.60s runs %s %s, which is newer than this Twinring: large keys may lose "
+		    "attributes that it does not know",
+		    f->name, f->is_valkey ? "Valkey" : "Redis", f->version);
+		return;
+	}
 }
 
 static void warn_of_settings(const struct warning_text *n)
@@ -163,6 +182,7 @@ void survey_warnings(const struct surveyed *servers, uint32_t count, bool store,
 {
 	const struct warning_text n = { servers, servers + count, out };
 	warn_of_clocks(&n);
+	warn_of_versions(&n);
 	warn_of_dumps(&n);
 	warn_of_differences(&n);
 	warn_of_lack(

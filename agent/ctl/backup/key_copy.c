@@ -20,7 +20,7 @@ struct database_copy {
 	struct store_link *reader;
 	struct target *target;
 	struct key_counts *counts;
-	bool has_deadlines;
+	bool has_deadlines, has_blessed_keys;
 	uint64_t found_keys, unconfirmed_bytes;
 	struct scratch next_page; /* the reply to SCAN */
 	bool is_scanning;
@@ -33,6 +33,7 @@ struct copied_key {
 	struct key_page *page;
 	struct slice name;
 	int64_t deadline_ms; /* Unix time; 0 or less: none */
+	bool is_blessed;     /* a dump leaves this flag out */
 	struct store_link *owner;
 };
 
@@ -67,6 +68,21 @@ static void on_deadline(void *ctx, const struct server_answer *a)
 		refuse_key(key, key->copy->reader, a->bytes);
 }
 
+static void on_flags(void *ctx, const struct server_answer *a)
+{
+	struct copied_key *key = ctx;
+	key->is_blessed = link_got(key->copy->reader, a) && resp_elements(a->bytes).n > 0;
+}
+
+static void on_blessed(void *ctx, const struct server_answer *a)
+{
+	const struct copied_key *key = ctx;
+	key->page->open_keys--;
+	const bool has_expired = slice_begins(a->bytes, SLICE("-ERR no such key"));
+	if (link_got(key->owner, a) && resp_is_error(a->bytes) && !has_expired)
+		refuse_key(key, key->owner, a->bytes);
+}
+
 static void on_dump(void *ctx, const struct server_answer *a)
 {
 	struct copied_key *key = ctx;
@@ -88,6 +104,11 @@ static void on_dump(void *ctx, const struct server_answer *a)
 	ask(k, key->owner, on_restored, key,
 	    RESP_WORDS(SLICE("RESTORE"), key->name, slice_of(deadline), resp_text(a->bytes),
 		       SLICE("ABSTTL")));
+	if (!key->is_blessed) return;
+	/* Also if the key is present: an interrupted restore may have stopped before its flag. */
+	key->page->open_keys++;
+	ask(k, key->owner, on_blessed, key,
+	    RESP_WORDS(SLICE("BLESS"), SLICE("SET"), key->name, SLICE("NO-EVICT")));
 }
 
 static void on_page(void *ctx, const struct server_answer *a)
@@ -142,6 +163,9 @@ static void copy_page(struct database_copy *k, struct key_page *p)
 		if (k->has_deadlines)
 			ask(k, k->reader, on_deadline, key,
 			    RESP_WORDS(SLICE("PEXPIRETIME"), key->name));
+		if (k->has_blessed_keys)
+			ask(k, k->reader, on_flags, key,
+			    RESP_WORDS(SLICE("BLESS"), SLICE("GET"), key->name));
 		ask(k, k->reader, on_dump, key, RESP_WORDS(SLICE("DUMP"), key->name));
 		p->open_keys++;
 	}
@@ -162,6 +186,7 @@ void keys_copy(struct calls *c, struct store_link *reader, const struct info_dat
 {
 	struct database_copy k = { c, reader, target, counts,
 				   .has_deadlines = database->expires > 0 };
+	k.has_blessed_keys = redis_info_number(call_info(reader), "blessed_keys") > 0;
 	call_select(reader, database->number);
 	ask_page(&k, 0);
 	c->links.on_turn = target != NULL ? pace_reader : NULL;

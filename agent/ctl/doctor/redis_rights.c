@@ -15,6 +15,8 @@ static const char *const features[NEED_MAX] = {
 	[NEED_STREAMS] = "moving streams",
 	[NEED_DUMPS] = "fast moves with dumps",
 	[NEED_FIELD_TTLS] = "moving hashes with expiring fields",
+	[NEED_MEMBER_TTLS] = "moving sets with expiring members",
+	[NEED_BLESS] = "moving blessed keys",
 	[NEED_ANY_KEY] = "moving keys outside the user's key patterns",
 	[NEED_KILL] = "closing the connections of dead proxies",
 	[NEED_TRACKING] = "client-side caching",
@@ -67,7 +69,7 @@ static void on_row(void *ctx, const struct server_answer *a)
 	const struct needed_command *row = row_at(v->redis.next_row++);
 	const bool is_denied = resp_text(a->bytes).n > 0;
 	const bool is_missing = resp_is_error(a->bytes) && has_text(a->bytes, "not found") &&
-				row->need != NEED_FIELD_TTLS;
+				!redis_need_is_attribute(row->need);
 	if (!is_denied && !is_missing) return;
 	const bool is_about_key = has_text(a->bytes, " to access ") && row->need != NEED_QUIET;
 	if (row->need == NEED_ANY_KEY && !is_about_key) return;

@@ -31,7 +31,8 @@ enum rack_difference rack_difference(const struct rack_state *first,
 		return first->exists ? DIFFERENCE_MISSING : DIFFERENCE_EXTRA;
 	}
 	if (!first->exists) return DIFFERENCE_NONE;
-	if (first->digest != second->digest) return DIFFERENCE_VALUE;
+	if (first->digest != second->digest || first->is_blessed != second->is_blessed)
+		return DIFFERENCE_VALUE;
 	if (!deadlines_agree(first->deadline_ms, second->deadline_ms, tolerance_ms) ||
 	    !deadlines_agree(first->fields_deadline_ms, second->fields_deadline_ms, tolerance_ms))
 		return DIFFERENCE_TTL;

@@ -16,10 +16,11 @@ struct rack_state {
 	uint64_t bytes;	     /* size of the contents */
 	uint64_t cas;	     /* memcached only */
 	int64_t deadline_ms; /* on the clock of rack_now_ms(); 0 if the key does not expire */
-	/* For a Redis hash: the mean deadline of its fields that have a TTL, or 0 if none has
-	 * one. */
+	/* For a Redis hash or set: the mean deadline of its elements that have a TTL, or 0 if none
+	 * has one. */
 	int64_t fields_deadline_ms;
 	bool exists;
+	bool is_blessed; /* Redis: BLESS protects it from eviction */
 	bool needs_dump; /* Redis: only DUMP and RESTORE can copy the value */
 };
 

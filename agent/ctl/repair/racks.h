@@ -36,9 +36,11 @@ struct rack_node {
 	struct endpoint store;
 	bool prefers_store; /* if false, `store` is used only when the proxy is down */
 	struct store_link *link;
-	bool refuses_dumps;    /* this Redis is too old to RESTORE the dumps of another rack */
-	bool refuses_scripts;  /* this Redis refuses EVAL */
-	bool lacks_field_ttls; /* this Redis does not know HPTTL */
+	bool refuses_dumps;	/* this Redis is too old to RESTORE the dumps of another rack */
+	bool refuses_scripts;	/* this Redis refuses EVAL */
+	bool lacks_field_ttls;	/* this Redis does not know HPTTL */
+	bool lacks_member_ttls; /* ... SPTTL */
+	bool lacks_bless;	/* ... BLESS */
 	/* How many keys from other racks were looked up on this node, and how many of those it was
 	 * missing (sample.h). */
 	uint64_t sampled, lacking;

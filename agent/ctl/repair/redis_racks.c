@@ -10,6 +10,7 @@
 #include "common/proto/redis/codec_resp_types.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_heal.h"
+#include "common/proto/redis/redis_import.h"
 #include "common/proto/redis/redis_replies.h"
 
 enum {
@@ -173,7 +174,11 @@ static void on_dump(void *ctx, const struct server_answer *a)
 	struct store_link *link = p->repair->source->link;
 	if (!link_got(link, a)) return;
 	if (resp_is_error(a->bytes)) link_refused(link, "DUMP", a->bytes);
-	else if (!resp_is_nil(a->bytes)) scratch_puts(&p->dump, resp_text(a->bytes));
+	if (resp_text(a->bytes).n == 0) return;
+	/* heal_put.lua takes the flag as a first byte. */
+	if (p->repair->at_source->is_blessed && !p->target->refuses_scripts)
+		scratch_put(&p->dump, &(uint8_t){ REDIS_BLESSED_BYTE }, 1);
+	scratch_puts(&p->dump, resp_text(a->bytes));
 }
 
 static void part_fetch(struct key_write *p)
@@ -197,6 +202,17 @@ static void part_fetch(struct key_write *p)
 	link_ask_redis(o->source->link, left, 2, on_left, p);
 }
 
+/* Queue BLESS after the commands that write the key. `has_flag`: they leave the key blessed. */
+static void part_queue_flag(struct key_write *p, bool has_flag)
+{
+	const bool wants_flag = p->repair->at_source->is_blessed;
+	const struct slice words[] = { SLICE("BLESS"), slice_of(wants_flag ? "SET" : "CLEAR"),
+				       p->repair->key, SLICE("NO-EVICT") };
+	if (wants_flag == has_flag) return;
+	link_ask_redis(p->target->link, words, 4, on_write_reply, p->target->link);
+	p->commands++;
+}
+
 /* Queue the commands that rename the temporary key and set its TTL. If the source's value changed
  * while it was read in pages, the copy may mix old and new data, so queue nothing. */
 static void part_queue_staged(struct key_write *p)
@@ -214,6 +230,7 @@ static void part_queue_staged(struct key_write *p)
 	if (p->seen.deadline_ms != 0) link_ask_redis(link, expire, 3, on_write_reply, link);
 	else link_ask_redis(link, persist, 2, on_write_reply, link);
 	p->commands = 2;
+	part_queue_flag(p, false);
 }
 
 /* Queue a plain RESTORE or a delete, for a target that refuses scripts. The TTL is capped, because
@@ -231,6 +248,7 @@ static void part_queue_dump(struct key_write *p)
 	if (p->dump.n > 0) link_ask_redis(link, restore, 5, on_write_reply, link);
 	else link_ask_redis(link, remove, 2, on_write_reply, link);
 	p->commands = 1;
+	if (p->dump.n > 0) part_queue_flag(p, p->repair->at_target->is_blessed);
 }
 
 /* Append this key's arguments for heal_put.lua to `words`. The script is told to write

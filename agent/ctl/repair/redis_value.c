@@ -213,15 +213,31 @@ static void scan_ask(struct redis_reading *r)
 	link_ask_redis(r->node->link, words, 5, on_page, r);
 }
 
+static bool is_hash(const struct redis_reading *r)
+{
+	return r->type->words == 2;
+}
+
+static const char *ttls_verb(const struct redis_reading *r)
+{
+	return is_hash(r) ? "HPTTL" : "SPTTL";
+}
+
+static bool *lacks_ttls(const struct redis_reading *r)
+{
+	return is_hash(r) ? &r->node->lacks_field_ttls : &r->node->lacks_member_ttls;
+}
+
+/* "Field" also means the member of a set. */
 static void on_field_ttls(void *ctx, const struct server_answer *a)
 {
 	struct redis_reading *r = ctx;
 	int64_t left_ms;
 	if (a->why == NULL && slice_begins(a->bytes, SLICE("-ERR unknown command"))) {
-		r->node->lacks_field_ttls = true;
+		*lacks_ttls(r) = true;
 		return;
 	}
-	if (!answer_is_good(r, a, "HPTTL")) return;
+	if (!answer_is_good(r, a, ttls_verb(r))) return;
 	for (struct slice rest = resp_elements(a->bytes); rest.n > 0;) {
 		if (!resp_integer(resp_next_value(&rest), &left_ms) || left_ms < 0) continue;
 		r->deadline_sum_ms += (double)rack_deadline_ms(left_ms);
@@ -232,18 +248,18 @@ static void on_field_ttls(void *ctx, const struct server_answer *a)
 	}
 }
 
-static void ask_field_ttls(struct redis_reading *r, struct slice pairs, uint64_t fields)
+static void ask_field_ttls(struct redis_reading *r, struct slice page, uint64_t fields)
 {
 	struct scratch request = { 0 };
 	char count[NUMBER_CHARS];
 	resp_put_head(&request, '*', fields + 4);
-	resp_put_bulk(&request, SLICE("HPTTL"));
+	resp_put_bulk(&request, slice_of(ttls_verb(r)));
 	resp_put_bulk(&request, r->key);
-	resp_put_bulk(&request, SLICE("FIELDS"));
+	resp_put_bulk(&request, slice_of(is_hash(r) ? "FIELDS" : "MEMBERS"));
 	resp_put_bulk(&request, number_text(fields, count));
 	for (uint64_t i = 0; i < fields; i++) {
-		resp_put_bulk(&request, next_text(&pairs));
-		next_text(&pairs);
+		resp_put_bulk(&request, next_text(&page));
+		if (is_hash(r)) next_text(&page);
 	}
 	link_ask(r->node->link, SERVER_RESP, scratch_slice(&request), on_field_ttls, r);
 	scratch_fini(&request);
@@ -266,8 +282,8 @@ static void scan_take(struct redis_reading *r, struct slice answer)
 		}
 		r->state_out->digest += element;
 	}
-	if (r->type->words == 2 && count >= 2 && !r->node->lacks_field_ttls)
-		ask_field_ttls(r, all, count / 2);
+	if (count >= r->type->words && !*lacks_ttls(r))
+		ask_field_ttls(r, all, count / r->type->words);
 	build(r, all, count);
 }
 
@@ -369,6 +385,16 @@ static void on_ttl(void *ctx, const struct server_answer *a)
 	else if (slice_eq(a->bytes, SLICE(":-2\r\n"))) r->state_out->exists = false;
 }
 
+/* A user who may not ask compares and repairs the values alone. */
+static void on_flags(void *ctx, const struct server_answer *a)
+{
+	struct redis_reading *r = ctx;
+	if (a->why != NULL) return;
+	r->node->lacks_bless |= slice_begins(a->bytes, SLICE("-ERR unknown command")) ||
+				slice_begins(a->bytes, SLICE("-NOPERM"));
+	r->state_out->is_blessed = resp_elements(a->bytes).n > 0;
+}
+
 static void on_type(void *ctx, const struct server_answer *a)
 {
 	struct redis_reading *r = ctx;
@@ -381,6 +407,8 @@ static void on_type(void *ctx, const struct server_answer *a)
 	digest_add(r, a->bytes);
 	const struct slice ttl[] = { SLICE("PTTL"), r->key };
 	link_ask_redis(r->node->link, ttl, 2, on_ttl, r);
+	const struct slice flags[] = { SLICE("BLESS"), SLICE("GET"), r->key };
+	if (!r->node->lacks_bless) link_ask_redis(r->node->link, flags, 3, on_flags, r);
 	r->type->ask(r);
 }
 

@@ -73,6 +73,10 @@ bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slic
 /* What a server that evicts knows about the use of each key. */
 enum redis_usage { USAGE_NONE, USAGE_IDLE_TIME, USAGE_FREQUENCY };
 
+/* DUMP omits the flag of BLESS. So our dump of a blessed key begins with this byte, which no dump
+ * of Redis does. One program reads a dump and writes it, so this form may change. */
+#define REDIS_BLESSED_BYTE 255
+
 /* What all imports have in common that go the same way at the same time. */
 struct redis_import {
 	const char *mark;	/* "EPOCH.STEP"                                              */

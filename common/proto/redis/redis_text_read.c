@@ -13,14 +13,15 @@ static uint64_t longest_text(uint64_t max_bytes)
 }
 
 /* Ask for one byte more than the limit, so that a longer string can be recognized. */
-void redis_text_read_put_key(struct scratch *out, struct slice key, uint64_t max_bytes)
+void redis_text_read_put_key(struct scratch *out, struct slice key, const struct text_read *how)
 {
 	scratch_puts(out, SLICE("*4\r\n$8\r\nGETRANGE\r\n"));
 	resp_put_bulk(out, key);
 	resp_put_bulk(out, SLICE("0"));
-	redis_import_put_number(out, (int64_t)longest_text(max_bytes));
+	redis_import_put_number(out, (int64_t)longest_text(how->max_bytes));
 	scratch_puts(out, SLICE("*2\r\n$4\r\nPTTL\r\n"));
 	resp_put_bulk(out, key);
+	if (how->asks_bless) resp_put_command(out, RESP_WORDS(SLICE("BLESS"), SLICE("GET"), key));
 }
 
 void redis_text_read_put_end(struct scratch *out)
@@ -38,13 +39,16 @@ bool redis_text_read_has_mark(struct slice replies, const char *mark)
 
 /* An empty string does not count as short, because GETRANGE returns the same for an absent key. A
  * PTTL of -2 also rules the key out: the key has vanished after the GETRANGE. */
-bool redis_text_read_next(struct slice *replies, uint64_t max_bytes, struct redis_dump *dump_out)
+bool redis_text_read_next(struct slice *replies, struct text_read *how, struct redis_dump *dump_out)
 {
 	const struct slice reply = resp_next_value(replies), left = resp_next_value(replies);
+	const struct slice flags = how->asks_bless ? resp_next_value(replies) : SLICE("*0\r\n");
+	how->lacks_bless |= slice_begins(flags, SLICE("-ERR unknown command"));
 	const struct slice text = slice_begins(reply, SLICE("$")) ? resp_text(reply) : SLICE("");
 	*dump_out = (struct redis_dump){ .value = { text.p, text.n + 2 }, .is_plain = true };
-	return text.n > 0 && text.n <= longest_text(max_bytes) &&
-	       resp_integer(left, &dump_out->left_ms) && dump_out->left_ms >= -1;
+	return text.n > 0 && text.n <= longest_text(how->max_bytes) &&
+	       resp_elements(flags).n == 0 && resp_integer(left, &dump_out->left_ms) &&
+	       dump_out->left_ms >= -1;
 }
 
 bool redis_text_read_would_do(const struct redis_dump *dump, uint64_t max_bytes)

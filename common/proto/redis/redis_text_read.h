@@ -10,7 +10,7 @@
  * one that the proxy expects, no write has come between a GETRANGE and its PTTL
  * (tests/model/transition_storage.pml, TEXT_READS).
  *
- * Keys that are not short strings need the script.
+ * Keys that are not short strings need the script, and so do keys that have a flag of BLESS.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -21,16 +21,22 @@
 
 #include "common/proto/redis/redis_import.h"
 
-/* To build a request, call the first function for each key, and then the second function once. A
- * string that is longer than `max_bytes` does not count as short. */
-void redis_text_read_put_key(struct scratch *out, struct slice key, uint64_t max_bytes);
+struct text_read {
+	uint64_t max_bytes; /* a longer string does not count as short */
+	bool asks_bless;    /* false if the server is known to lack BLESS */
+	bool lacks_bless;   /* set by redis_text_read_next() if the server says so */
+};
+
+/* To build a request, call the first function for each key, and then the second function once. */
+void redis_text_read_put_key(struct scratch *out, struct slice key, const struct text_read *how);
 void redis_text_read_put_end(struct scratch *out);
 
 /* True if the server has this mark. `replies`: all replies to one request. */
 bool redis_text_read_has_mark(struct slice replies, const char *mark);
 /* Take the replies for one key from *replies. True: the key is a short string, and *dump_out points
  * into the replies. */
-bool redis_text_read_next(struct slice *replies, uint64_t max_bytes, struct redis_dump *dump_out);
+bool redis_text_read_next(struct slice *replies, struct text_read *how,
+			  struct redis_dump *dump_out);
 
 /* `dump` is what the dump script has returned for a key. True if the plain commands could have read
  * that key too. */

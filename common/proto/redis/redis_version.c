@@ -39,6 +39,12 @@ uint32_t redis_version_of_info(struct slice reply)
 	return version_of(redis_info_field(reply, SLICE("redis_version")));
 }
 
+bool redis_version_is_newer_than_table(struct slice text, bool is_valkey)
+{
+	const uint32_t known = version_of(is_valkey ? SLICE("9.2.0") : SLICE("8.12.0"));
+	return version_of(text) / PART_LIMIT > known / PART_LIMIT;
+}
+
 void redis_version_text(uint32_t version, char out[REDIS_VERSION_BYTES])
 {
 	snprintf(out, REDIS_VERSION_BYTES, "%u.%u.%u", version / PART_LIMIT / PART_LIMIT,

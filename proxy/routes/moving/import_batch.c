@@ -230,12 +230,23 @@ static void dump_by_script(struct redis_flow *flows)
 	else ask_source(flows, BATCH_DUMP, on_dump);
 }
 
+static struct text_read text_read_of(const struct redis_flow *f)
+{
+	return (struct text_read){ .max_bytes = max_bytes_of(f), .asks_bless = f->asks_bless };
+}
+
+static const char *mark_of(const struct redis_flow *f)
+{
+	return redis_flow_import(f, key_of(f)).mark;
+}
+
 static bool texts_have_ttls(const struct redis_flow *flows, struct slice replies)
 {
 	struct redis_dump value;
-	for (const struct redis_flow *f = flows; f != NULL; f = f->batch_next)
-		if (redis_text_read_next(&replies, max_bytes_of(f), &value) && value.left_ms >= 0)
-			return true;
+	for (const struct redis_flow *f = flows; f != NULL; f = f->batch_next) {
+		struct text_read how = text_read_of(f);
+		if (redis_text_read_next(&replies, &how, &value) && value.left_ms >= 0) return true;
+	}
 	return false;
 }
 
@@ -249,17 +260,20 @@ static void on_texts(struct flow *flow, const struct answer *a)
 		fail_all(flows, a);
 		return;
 	}
-	const bool has_mark =
-	    redis_text_read_has_mark(replies, redis_flow_import(flows, key_of(flows)).mark);
+	const bool has_mark = redis_text_read_has_mark(replies, mark_of(flows));
 	if (has_mark && texts_have_ttls(flows, replies) && !import_clock_read(flows, on_time))
 		return;
 	const uint64_t read_ms = flows->read_ms;
 	flows->read_ms = 0;
 	for (struct redis_flow *f; (f = list_take(&flows)) != NULL;) {
 		struct redis_dump value;
-		const bool is_text =
-		    has_mark && redis_text_read_next(&replies, max_bytes_of(f), &value);
-		key_of(f)->source->imports.gives_texts = is_text;
+		struct text_read how = text_read_of(f);
+		struct dest *source = key_of(f)->source;
+		const bool is_text = has_mark && redis_text_read_next(&replies, &how, &value);
+		source->imports.gives_texts = is_text;
+		if (how.lacks_bless)
+			strlcpy(source->imports.lacks_bless_at, mark_of(f),
+				sizeof(source->imports.lacks_bless_at));
 		f->key.absent = false;
 		list_add(is_text ? &texts : &others, f);
 		if (is_text) put_value(&values, f, &value, read_ms);
@@ -272,8 +286,11 @@ static void read_texts(struct redis_flow *flows)
 {
 	struct scratch *out = &flows->base.core->text;
 	scratch_clear(out);
-	for (const struct redis_flow *f = flows; f != NULL; f = f->batch_next)
-		redis_text_read_put_key(out, key_of(f)->name, max_bytes_of(f));
+	for (struct redis_flow *f = flows; f != NULL; f = f->batch_next) {
+		f->asks_bless = strcmp(key_of(f)->source->imports.lacks_bless_at, mark_of(f)) != 0;
+		const struct text_read how = text_read_of(f);
+		redis_text_read_put_key(out, key_of(f)->name, &how);
+	}
 	redis_text_read_put_end(out);
 	flow_call(&flows->base, key_of(flows)->source, &resp_command_at(RESP_IMPORT_TEXTS)->op,
 		  scratch_slice(out), (struct slice){ 0 }, NULL, on_texts);

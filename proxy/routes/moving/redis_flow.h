@@ -193,6 +193,7 @@ struct redis_flow {
 	/* The command is a DEL, and its import has discarded the value. So the DEL need not run at
 	 * the owner. */
 	bool deleted;
+	bool asks_bless;    /* as in struct text_read, for the read that is in flight */
 	bool has_dropped;   /* an import has discarded a value, or has tried to */
 	struct answer held; /* a read's provisional answer, until it is known to be valid */
 

@@ -110,7 +110,10 @@ struct dest {
 		struct redis_clock clock; /* of a server that keys move to */
 		uint32_t clock_breaks;	  /* `breaks` when it was asked */
 		bool gives_texts;	  /* as a source: its last key was a short string */
-	} imports;			  /* private: proxy/routes/moving */
+		/* As a source: the mark under which it did not know BLESS. An upgrade cannot matter
+		 * under this mark, because clients do not write to moving keys at their source. */
+		char lacks_bless_at[32];
+	} imports; /* private: proxy/routes/moving */
 	struct {
 		bool is_refusing; /* its last word was -CLUSTERDOWN or -LOADING */
 		bool has_had_try; /* a retry queue has sent it a request */

@@ -171,6 +171,18 @@ def test_fields_keep_their_deadlines(world, program):
     assert target.ask(("HPEXPIRETIME", "h", "FIELDS", 1, "f")) == [b"*1\r\n:%d\r\n" % FAR_MS]
 
 
+def test_keys_keep_their_flags_and_members_their_deadlines(world):
+    program = programs.at_least("redis", (8, 12))
+    source, target = Store(world, 2, program=program), Store(world, 3, program=program)
+    keys = [f"k{i}" for i in range(20)]
+    source.ask(*(("SADDEX", key, "PXAT", FAR_MS, "MEMBERS", 1, "a") for key in keys),
+               *(("BLESS", "SET", key, "NO-EVICT") for key in keys[::2]))
+    target.ctl("restore", source.save(), "p", "--server", program.path)
+    flags = target.ask(*(("BLESS", "GET", key) for key in keys))
+    assert flags == [b"*1\r\n" + bulk(b"NO-EVICT"), b"*0\r\n"] * 10
+    assert target.ask(("SPEXPIRETIME", "k0", "MEMBERS", 1, "a")) == [b"*1\r\n:%d\r\n" % FAR_MS]
+
+
 def test_a_failover_interrupts_it_and_loses_nothing(world, saved):
     folder, wanted = saved
     target = Store(world, 1, instances=3, health=QUICK)

@@ -130,6 +130,16 @@ def test_a_new_lifetime_of_a_field_is_not_hidden(proxy, server, relay, options):
 
 
 @MODES
+def test_a_new_lifetime_of_a_member_is_not_hidden(proxy, server, relay, options):
+    if b"unknown command" in server.call("SPTTL", "k", "MEMBERS", 1, "a"):
+        pytest.skip("members have lifetimes from Redis 8.12 on")
+    with proxy.raw() as raw:
+        c = wait_for(lambda: caching(raw, server, "SADD k a", options), 30, "a cached key")
+        writes_between(c, server, relay, ["SADD", "k", "b"], "", "SEXPIRE k 1000 MEMBERS 1 a")
+        assert {"k", ALL} & set(heard_so_far(c, server))
+
+
+@MODES
 def test_a_change_whose_report_is_late_is_not_hidden(proxy, server, relay, options):
     with proxy.raw() as raw:
         c = wait_for(lambda: caching(raw, server, "SET k 5", options), 30, "a cached key")

@@ -23,7 +23,7 @@ local usage_word = ({ i = 'IDLETIME', f = 'FREQ' })[usage_letter]
 -- Returns the answer for a short string and its length, else nil.
 local function read_plain(name)
 	local text = redis.pcall('GETRANGE', name, '0', plain_end)
-	if #text == 0 or #text > plain_max_bytes then -- an error has the length 0
+	if #text == 0 or #text > plain_max_bytes or is_blessed(name) then -- an error has the length 0
 		return nil
 	end
 	local left_ms = redis.call('PTTL', name)

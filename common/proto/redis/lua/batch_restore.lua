@@ -71,7 +71,8 @@ local function put_the_short_way(key, left_ms, value)
 		-- With a date that is over, SET would make a key whose expiry the server reports again.
 		return left_ms ~= '' and not may_be_over and not redis.pcall('SET', key, value, 'PXAT', date).err
 	end
-	if redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE', unpack(move.usage)).err then
+	if value:byte() == REDIS_BLESSED_BYTE
+		or redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE', unpack(move.usage)).err then
 		return false
 	end
 	if may_be_over then

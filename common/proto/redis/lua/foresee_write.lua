@@ -1,11 +1,13 @@
 -- For NOLOOP: see tracking/foreseen_writes.h. It changes nothing, and needs Redis 7.0.
 -- Without arguments it returns a digest of the key: of its type, contents and lifetime.
 -- With a write it returns the digest that the key will have after that write, and then its reply.
--- It returns nil if the key is large, if a field has a lifetime, or if the write changes nothing.
+-- It returns nil if the key is large, if an element has a TTL, or if the write changes nothing.
 local key = KEYS[1]
 local verb = ARGV[1] -- in lower case; the arguments behind the write's key follow
 local most_elements = 128
 local most_bytes = 32768
+
+--include parts/element_ttls.lua
 
 local kind = redis.call('TYPE', key).ok
 local expiry = redis.call('PEXPIRETIME', key)
@@ -15,10 +17,13 @@ local function exact_text(number)
 	return string.format('%.17g', number)
 end
 
--- Servers before 7.4 do not know the command.
-local function has_field_lifetimes()
-	local fields = redis.call('HKEYS', key)
-	local lifetimes = redis.pcall('HPTTL', key, 'FIELDS', #fields, unpack(fields))
+-- Older servers do not know the command. `ttls` is a row of element_ttls.
+local function has_element_lifetimes(ttls)
+	local names = {}
+	for name in pairs(items) do
+		names[#names + 1] = name
+	end
+	local lifetimes = redis.pcall(ttls.read, key, ttls.word, #names, unpack(names))
 	if lifetimes.err then
 		return not string.find(string.lower(lifetimes.err), 'unknown')
 	end
@@ -142,7 +147,7 @@ if kind ~= 'none' then
 		return nil
 	end
 	read_items()
-	if kind == 'hash' and has_field_lifetimes() then
+	if element_ttls[kind] and has_element_lifetimes(element_ttls[kind]) then
 		return nil
 	end
 end

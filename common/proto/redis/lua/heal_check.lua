@@ -62,7 +62,7 @@ local function look(key, before)
 	local extra, count = '', 0
 	if how == 'dump' then
 		if state ~= '' and dump == '' and can_dump(size) then
-			dump = redis.call('DUMP', key) or ''
+			dump = dump_with_flag(redis.call, key) or ''
 		end
 		extra = dump
 	elseif how == 'deep' and dump ~= '' and (state == before or #dump <= SMALL_BYTES) then

@@ -5,12 +5,14 @@ local max_bytes = tonumber(ARGV[3])
 local is_recorded = ARGV[4] == '1' -- the target has just shown its record of the key
 
 --wrap parts/quietly.lua
+--include parts/dump_with_flag.lua
 
--- The short way: a string on its way forward. It comes before the parts, because each call of a
--- script defines their functions anew. That takes a fifth of the time.
+-- The short way: a string on its way forward. It comes before the other parts, because each call
+-- of a script defines their functions anew. That takes a fifth of the time.
 if KEYS[3]:sub(-1) ~= 'r' and redis.call('GET', KEYS[2]) == ARGV[1] then
 	local is_string = redis.call('TYPE', key).ok == 'string'
-	local value = is_string and redis.call('STRLEN', key) <= max_bytes and redis.pcall('DUMP', key)
+	local is_short = is_string and redis.call('STRLEN', key) <= max_bytes
+	local value = is_short and dump_with_flag(redis.pcall, key)
 	if type(value) == 'string' then
 		return { value, redis.call('PTTL', key), 0 }
 	end

@@ -30,6 +30,7 @@ local function put_the_short_way()
 	local date = now_ms and date_in(left_ms, move.read_ms, now_ms) or '0'
 	local may_be_over = now_ms and tonumber(date) < now_ms + 5000
 	return not may_be_over
+		and value:byte() ~= REDIS_BLESSED_BYTE
 		and redis.call('HEXISTS', move.records, key) == 0
 		and not redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE').err
 end

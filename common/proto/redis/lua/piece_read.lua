@@ -5,6 +5,7 @@ local cursor = ARGV[3]
 local max_bytes = tonumber(ARGV[4])
 
 --wrap parts/quietly.lua
+--include parts/is_blessed.lua
 --include parts/move.lua
 --include parts/find.lua
 --include parts/lengths.lua
@@ -48,6 +49,10 @@ else
 	elseif piece.prefers_dump and cursor == '' then
 		offer_dump(piece, name)
 	end
+end
+-- Each piece has the flag, so that the target does not evict the half copy.
+if is_blessed(name) then
+	put(piece, { 'BLESS', 'SET', 'NO-EVICT' })
 end
 
 local reply = {

@@ -99,10 +99,13 @@ if next_cursor ~= 'end' and not is_whole then
 	return next_cursor
 end
 
--- Fields may expire while a hash is copied. So such a copy may be longer than the original; and it
--- may be shorter, if that happens twice.
+-- Elements may expire while a hash or set is copied. So such a copy may be longer than the
+-- original; and it may be shorter, if that happens twice.
 local timed = kind == 'timed'
-local command = length_command[timed and 'hash' or kind]
+if timed then
+	kind = redis.call('TYPE', part).ok == 'set' and 'set' or 'hash'
+end
+local command = length_command[kind]
 local extra = command and redis.call(command, part) - length or 0
 if extra ~= 0 and not (timed and (extra > 0 or restarts > 0)) then
 	if restarts > 1 then

@@ -78,6 +78,15 @@ FIELD_LIFETIMES = {
         ("HPEXPIRE", KEY, 2 * HOUR_MS, "FIELDS", count // 2, *members(count // 2)),
         ("HPEXPIRE", KEY, 9 * HOUR_MS, "FIELDS", 1, "1:")])
     for size, count in (("small", 6), ("large", 2000))}
+MEMBER_LIFETIMES = {
+    f"{size} set with lifetimes of members": ("set", [
+        ("SADD", KEY, *members(count, 60)),
+        ("SPEXPIRE", KEY, 2 * HOUR_MS, "MEMBERS", count // 2, *members(count // 2, 60))])
+    for size, count in (("small", 6), ("large", 3000))}
+BLESSED = {
+    f"{shape}, blessed": (kind, [*commands, ("BLESS", "SET", KEY, "NO-EVICT")])
+    for shape, (kind, commands) in {**SMALL, **LARGE}.items()
+    if shape in ("number", "hash", "stream with groups", "large list")}
 PLAIN = ("string", [("SET", KEY, "plain")])
 
 
@@ -168,9 +177,11 @@ class RedisSample:
         def all_have(name):
             return all(decode(s.call("COMMAND", "INFO", name))[0] for s in [reference, *servers])
         self.has_field_lifetimes = all_have("HPEXPIRE")
+        self.has_member_lifetimes, self.has_bless = all_have("SPEXPIRE"), all_have("BLESS")
         self.has_stream_counters = all_have("PEXPIRETIME")  # both came with Redis 7.0
         shapes = {**SMALL, **LARGE, **(FIELD_LIFETIMES if self.has_field_lifetimes else {}),
-                  "plain": PLAIN}
+                  **(MEMBER_LIFETIMES if self.has_member_lifetimes else {}),
+                  **(BLESSED if self.has_bless else {}), "plain": PLAIN}
         self.keys = {}  # {key: (shape, type)}
         making = {}
         for shape, (kind, commands) in shapes.items():
@@ -228,6 +239,8 @@ class RedisSample:
     def _contents(self, ask, key):
         kind = ask("TYPE", key)
         found = {"type": kind, "expires": expiry(ask("PTTL", key))}
+        if self.has_bless and kind != b"none":
+            found["flags"] = ask("BLESS", "GET", key)
         if key.startswith(b"hyperloglog"):  # versions may encode the same counters differently
             found["value"] = ask("PFCOUNT", key)
         elif kind == b"string":
@@ -235,7 +248,10 @@ class RedisSample:
         elif kind == b"list":
             found["value"] = ask("LRANGE", key, 0, -1)
         elif kind == b"set":
-            found["value"] = sorted(ask("SMEMBERS", key))
+            names = found["value"] = sorted(ask("SMEMBERS", key))
+            if self.has_member_lifetimes:
+                lifetimes = ask("SPTTL", key, "MEMBERS", len(names), *names)
+                found["members expire"] = dict(zip(names, map(expiry, lifetimes)))
         elif kind == b"zset":
             flat = ask("ZRANGE", key, 0, -1, "WITHSCORES")
             found["value"] = pairs(flat[::2], map(float, flat[1::2]))

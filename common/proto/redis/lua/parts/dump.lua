@@ -1,3 +1,4 @@
+--include parts/dump_with_flag.lua
 --include parts/lengths.lua
 
 -- What an element takes in memory besides its text. A dump leaves that out.
@@ -13,7 +14,7 @@ local function dump(name, kind, max_bytes)
 		size = length <= max_bytes / 16 and redis.pcall('MEMORY', 'USAGE', name, 'SAMPLES', 0)
 	end
 	local most = max_bytes + length * (element_bytes[kind] or 0)
-	local value = type(size) == 'number' and size <= most and redis.pcall('DUMP', name)
+	local value = type(size) == 'number' and size <= most and dump_with_flag(redis.pcall, name)
 	-- No server can be set to refuse an argument of this length.
 	if type(value) == 'string' and #value <= 1000000 then
 		return value, size

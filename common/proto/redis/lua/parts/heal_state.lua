@@ -1,3 +1,5 @@
+--include parts/dump_with_flag.lua
+
 local function length_of(key)
 	local kind = redis.call('TYPE', key).ok
 	local command = ({string = 'STRLEN', list = 'LLEN', zset = 'ZCARD', set = 'SCARD',
@@ -29,7 +31,7 @@ local function state_of(key)
 	if size > HEAL_LARGE_BYTES or (kind ~= 'string' and length > HEAL_LARGE_ELEMENTS) then
 		digest = string.format('L%015.0f', length)
 	else
-		dump = redis.call('DUMP', key) or ''
+		dump = dump_with_flag(redis.call, key) or ''
 		digest = string.sub(redis.sha1hex(dump), 1, 16)
 	end
 	return string.format('%s %.0f', digest, deadline), dump, ttl < 0 and 0 or math.max(ttl, 1), size

@@ -2,8 +2,8 @@
 --
 --   1  its cursor
 --   2  the next cursor, or 'end'
---   3  the type; 'timed' for a hash whose fields have lifetimes; 'same' if the source is the
---      target; 'dump of ...' if the piece is one dump: see dump_piece.lua
+--   3  the type; 'timed' for a hash or set whose elements have lifetimes; 'same' if the source
+--      is the target; 'dump of ...' if the piece is one dump: see dump_piece.lua
 --   4  the length of the whole value
 --   5  milliseconds to live
 --   6  `given` of struct redis_dump

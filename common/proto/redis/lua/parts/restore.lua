@@ -1,4 +1,6 @@
+--include parts/dump_with_flag.lua
 --include parts/partial_copy.lua
+--include parts/restore_with_flag.lua
 --include parts/settle.lua
 
 -- At the target. `value` is a dump, or '' if the source has no such key. `left_ms` is negative for
@@ -11,8 +13,10 @@ local function restore(move, key, left_ms, given, value)
 	end
 	local here = exists(key)
 	local stays = value ~= '' and here and not given
-	local read = move.is_plain and 'GET' or 'DUMP'
-	if value == '' or (stays and (not move.store or redis.pcall(read, key) == value)) then
+	local function is_same()
+		return value == (move.is_plain and redis.pcall('GET', key) or dump_with_flag(redis.pcall, key))
+	end
+	if value == '' or (stays and (not move.store or is_same())) then
 		if move.forward_id or value ~= '' then
 			write_even_if_full()
 		end
@@ -28,7 +32,15 @@ local function restore(move, key, left_ms, given, value)
 	if move.is_plain then
 		reply = first_write(move, 'SET', name, value)
 	else
-		reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
+		local function write(...)
+			return first_write(move, ...)
+		end
+		local lacks_flag
+		reply, lacks_flag =
+			restore_with_flag(write, name, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
+		if lacks_flag then
+			redis.call('UNLINK', name) -- it must not pass for a complete copy
+		end
 	end
 	if is_oom(reply) then
 		return reply
@@ -43,7 +55,7 @@ local function restore(move, key, left_ms, given, value)
 		local placed = settle(move, key, name, given)
 		-- In newer servers, RENAME resets a key's idle time and frequency.
 		if placed == 1 and #usage > 0 then
-			redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
+			restore_with_flag(redis.pcall, key, date, value, 'ABSTTL', 'REPLACE', unpack(usage))
 		end
 		return placed
 	end

@@ -16,9 +16,9 @@ local function idle_time(idle_ms)
 	return digits(math.min(tonumber(idle_ms), tonumber(date_in(-1000))))
 end
 
--- The date at which a field expires. Redis takes none after 2^46-1 or 2^48-1, by its version. A
--- field that had such a date is a little beyond it now, by its time on the way and by the servers'
--- clocks.
+-- The date at which a field or member expires. Redis takes none after 2^46-1 or 2^48-1, by its
+-- version. A field that had such a date is a little beyond it now, by its time on the way and by
+-- the servers' clocks.
 local function field_date(left_ms, read_ms)
 	local date = date_in(left_ms, read_ms)
 	for _, latest in ipairs({ 2 ^ 46 - 1, 2 ^ 48 - 1 }) do
@@ -48,26 +48,30 @@ local function run_piece(part, texts, first, joins, read_ms)
 		return at == from + 1 and texts[from] or table.concat(texts, '', from, at - 1)
 	end
 
+	local is_whole = false
 	while texts[at] do
 		local words = {}
 		for i = 1, tonumber(next_word()) do
 			words[i] = next_word()
 		end
 		local optional, verb = words[1]:match('^([?]?)(.*)')
-		if verb == 'HPEXPIREAT' then
+		if verb == 'HPEXPIREAT' or verb == 'SPEXPIREAT' then
 			words[2] = field_date(words[2], read_ms)
 		elseif verb == 'XCLAIM' then
 			words[7] = idle_time(words[7])
 		elseif verb == '!' then
 			return words[2]
-		elseif verb == '=' then -- the last command
-			return nil, not failed(redis.pcall('RESTORE', part, 0, words[2], 'REPLACE'))
 		end
-		words[1] = verb
-		table.insert(words, verb == 'XGROUP' and 3 or 2, part)
-		local reply = redis.pcall(unpack(words))
-		if failed(reply) and not (optional == '?' and may_leave_out(verb, reply.err)) then
-			return verb .. ': ' .. reply.err
+		if verb == '=' then
+			is_whole = not failed(redis.pcall('RESTORE', part, 0, words[2], 'REPLACE'))
+		elseif verb ~= 'BLESS' or exists(part) then -- a scan may begin with empty pages
+			words[1] = verb
+			table.insert(words, (verb == 'XGROUP' or verb == 'BLESS') and 3 or 2, part)
+			local reply = redis.pcall(unpack(words))
+			if failed(reply) and not (optional == '?' and may_leave_out(verb, reply.err)) then
+				return verb .. ': ' .. reply.err
+			end
 		end
 	end
+	return nil, is_whole
 end

@@ -1,4 +1,5 @@
 --include parts/replicate_effects.lua
+--include parts/dump_with_flag.lua
 --include parts/digits.lua
 
 -- A key's DUMP, its lifetime for RESTORE, and a text that changes when either does. All three are
@@ -10,7 +11,7 @@ local function dump_and_stamp(key)
 		local now = redis.call('TIME')
 		ends = left_ms < 0 and -1 or math.floor((now[1] * 1000 + now[2] / 1000 + left_ms) / 20)
 	end
-	local value = redis.call('DUMP', key)
+	local value = dump_with_flag(redis.call, key)
 	if not value then
 		return '', '', ''
 	end
