@@ -142,7 +142,7 @@ void gutter_record_failed(const struct server_pool *pool, struct core *core,
 {
 	if (!gutter_is_cut_off(pool, core, k->key))
 		record_unserved(pool, core, (struct pending_name){ PENDING_KEY, k->key });
-	else if (k->change == CHANGE_DELETE || k->replaces)
+	else if (k->change == CHANGE_DELETE)
 		record_unserved(pool, core, (struct pending_name){ PENDING_OPTIONAL_KEY, k->key });
 }
 

@@ -50,9 +50,8 @@ bool gutter_record_skipped(const struct server_pool *pool, const struct core *co
  * the key's own server. If the key's own server is unavailable, the key's gutter value is stale
  * too, and also gets a pending delete.
  *
- * With gutter_is_cut_off(), other hosts go on using the key, perhaps as a lock or a counter. So
- * only a delete or an unconditional overwrite gets a pending delete then, and that one is optional.
- */
+ * With gutter_is_cut_off(), other hosts go on using the key, and may store a newer session, a lock
+ * or a counter in it. So only a delete gets a pending delete then, and that one is optional. */
 void gutter_record_failed(const struct server_pool *pool, struct core *core,
 			  const struct gutter_key *k);
 /* The same for a write that a route sends to another pool. That write may be acknowledged, so it

@@ -88,7 +88,8 @@ class Fleet:
         self.relay.sock.only = None
 
     def fail_changes(self, are_keys_moving=False):
-        """Only a key that a ring change has already moved away from s0 may be changed."""
+        """Only a key that a ring change has already moved away from s0 may be changed. Only
+        the failed deletes leave pending deletes."""
         done = [key for key in self.set
                 if not self.fails(b"set %s 0 0 1\r\n8" % key, "SET", key, 8)]
         done += [key for key in self.deleted if not self.fails(b"delete " + key, "DEL", key)]
@@ -97,7 +98,7 @@ class Fleet:
         self.set, self.deleted = ([key for key in keys if key not in done]
                                   for keys in (self.set, self.deleted))
         assert self.set and self.deleted
-        self.wait_pending(at_least=len(self.set + self.deleted))
+        self.wait_pending(at_least=len(self.deleted))
 
     def wait_pending(self, at_least):
         def are_all_optional():
@@ -106,11 +107,11 @@ class Fleet:
                 "twinring_server_optional_deletes")
         wait_for(are_all_optional, 20, "the pending deletes")
 
-    def wait_deleted(self, *kept):
+    def wait_deleted(self):
         wait_for(lambda: not self.proxy.metric("twinring_server_waiting_deletes"), 30,
                  "the deletes")
-        assert self.there.values(self.set + self.deleted) == {None}
-        assert self.there.values(kept or self.untouched) == {b"7"}
+        assert self.there.values(self.deleted) == {None}
+        assert self.there.values(self.set + self.untouched) == {b"7"}
         self.check_not_flushed()
 
     def check_not_flushed(self):
@@ -148,7 +149,7 @@ class Fleet:
 
 
 @both
-def test_requests_fail_and_only_overwrites_and_deletes_leave_a_delete(world, plane, protocol):
+def test_requests_fail_and_only_deletes_leave_a_delete(world, plane, protocol):
     fleet = Fleet(world, plane, protocol)
     replaced = fleet.untouched.pop()
     lock, counter, text, *_ = fleet.untouched
@@ -159,7 +160,7 @@ def test_requests_fail_and_only_overwrites_and_deletes_leave_a_delete(world, pla
     assert fleet.fails(b"append %s 0 0 1\r\n8" % text, "APPEND", text, 8)
     assert fleet.fails(b"cas %s 0 0 1 1\r\n8" % text, "SETRANGE", text, 0, 8)
     assert fleet.fails(b"replace %s 0 0 1\r\n8" % replaced, "SET", replaced, 8, "XX")
-    fleet.set.append(replaced)  # it overwrites any value that the key has
+    fleet.set.append(replaced)
     assert fleet.here.values(fleet.keys_at(1)) == fleet.there.values(KEYS) == {b"7"}
     assert fleet.proxy.metric("twinring_server_cut_off") == 1
     wait_for(lambda: f"{fleet.agent.id} cannot reach s0" in fleet.ctl("status").stdout
@@ -323,7 +324,7 @@ def test_the_next_proxy_sends_the_deletes(world, plane, protocol, how):
     fleet.proxy.launch()
     fleet.here = fleet.client(fleet.proxy)
     fleet.wait_verdict()
-    fleet.wait_pending(at_least=len(fleet.set + fleet.deleted))
+    fleet.wait_pending(at_least=len(fleet.deleted))
     fleet.mend()
     fleet.wait_deleted()
 
@@ -335,7 +336,7 @@ def test_an_upgrade_passes_the_deletes_on(world, plane):
     fleet.fail_changes()
     take_over(world, fleet.proxy)
     wait_for(lambda: "has exited" in fleet.agent.log(), 20, "the end of the old process")
-    fleet.wait_pending(at_least=len(fleet.set + fleet.deleted))
+    fleet.wait_pending(at_least=len(fleet.deleted))
     fleet.mend()
     fleet.wait_deleted()
 
@@ -413,7 +414,7 @@ def test_a_change_that_is_aborted(world, plane, protocol):
     fleet.plane.set_spec(fleet.spec)
     fleet.wait_ring("s0", "s1", "s2")
     fleet.wait_verdict()
-    fleet.wait_pending(at_least=len(fleet.set + fleet.deleted))
+    fleet.wait_pending(at_least=len(fleet.deleted))
     fleet.mend()
     fleet.wait_deleted()
 
