@@ -12,6 +12,7 @@
 #include "proxy/routes/multi.h"
 #include "common/base/memory.h"
 #include "proxy/server/base/gutter_hooks.h"
+#include "proxy/server/base/outcome.h"
 
 enum { FLOW_BUCKETS = 1024, LANE_BITS = 4096 };
 
@@ -395,6 +396,8 @@ static bool flow_is_abandoned(const struct flow *f)
 	const struct request *req = f->parent;
 	if (!departure_exists(f->core, req->lane) || request_outlives_client(req)) return false;
 	if (req->via.is_poll) return true;
+	/* A client that has closed right after sending will not repeat its write. */
+	if (departure_was_at_once(f->core, req->lane) && !outcome_is_pop(req->info)) return false;
 	if (!f->is_parked || f->sleeps)
 		return req->info->access != OP_READ && departure_has_given_up(f->core, req->lane);
 	departure_give_up(f->core, req->lane);

@@ -19,7 +19,8 @@
  *            until the pool's timeout is over. So it sends nothing later than FLOW_MAX_US after
  *            the end of the lease. A coordinator counts on that when it goes on without a host.
  * Closing:   when a client's stream ends, its parked flows fail, and so do all its later writes:
- *            core/departures.h. Requests that outlive their client go on.
+ *            core/departures.h. Requests that outlive their client go on, and so do those of a
+ *            client that has left at once, except pops.
  *
  * Threads:   the worker's own.
  * Ownership: a flow frees itself when it ends.
