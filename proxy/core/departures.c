@@ -78,3 +78,10 @@ bool departure_has_given_up(struct core *core, uint32_t client)
 	const struct departed_client *d = departure_find(core, client);
 	return d != NULL && d->given_up_us <= core_now(core);
 }
+
+bool departures_have_waited(const struct core *core)
+{
+	for (const struct departed_client *d = core->departures; d != NULL; d = d->hh.next)
+		if (!d->was_at_once) return true;
+	return false;
+}

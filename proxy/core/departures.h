@@ -26,8 +26,8 @@
 
 enum { AT_ONCE_US = 10000, GAVE_UP_AFTER_US = 200000, HALF_CLOSED_US = 1000000 };
 
-/* Creates the client's record, with one reference. `waited_us` is the age of the client's oldest
- * unanswered request. */
+/* Creates the client's record, with one reference. `waited_us` is for how long the client has
+ * waited for a reply. */
 void departure_begin(struct core *core, uint32_t client, uint64_t waited_us);
 /* The next four functions require that the client has a record. */
 void departure_ref(struct core *core, uint32_t client);
@@ -44,6 +44,8 @@ bool departure_is_listed(const struct core *core, uint32_t client);
 /* False once departure_give_up() was called. */
 bool departure_was_at_once(const struct core *core, uint32_t client);
 bool departure_has_given_up(struct core *core, uint32_t client);
+/* True if some client has left, and not at once. */
+bool departures_have_waited(const struct core *core);
 
 static inline bool departure_exists(const struct core *core, uint32_t client)
 {

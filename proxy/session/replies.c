@@ -28,14 +28,20 @@ enum {
 	MESSAGES_FACTOR = 4,
 };
 
-static struct request *client_oldest(const struct client_conn *c)
-{
-	return c->last ? c->last->client_next : NULL;
-}
-
+/* For how long the client has waited for its next reply. It does not wait for a request with
+ * `noreply`, nor while it has replies to read. */
 static uint64_t client_waited_us(const struct client_conn *c)
 {
-	return c->last ? core_now(&c->worker->core) - client_oldest(c)->start_us : 0;
+	const uint64_t now_us = core_now(&c->worker->core);
+	uint64_t start_us = now_us;
+	if (!c->last && (c->flags & (CLIENT_PAUSED | CLIENT_BLOCKED)) == CLIENT_PAUSED)
+		return (uint32_t)now_us - c->read_us; /* its request has not even started */
+	for (const struct request *req = client_oldest(c); req; req = client_next(c, req)) {
+		/* A reply of the proxy's own has no start. It waits for the request before it. */
+		if (req->start_us != 0) start_us = req->start_us;
+		if (!req->outlives_client) return now_us - start_us;
+	}
+	return 0;
 }
 
 /* Its requests may wait in the proxy, and must not run after it has given up. */
@@ -475,7 +481,7 @@ static bool may_be_publishing(const struct request *req)
 static struct outq *client_message_queue(struct client_conn *c)
 {
 	struct request *before = NULL, *req = client_oldest(c);
-	for (; req; req = req == c->last ? NULL : req->client_next)
+	for (; req; req = client_next(c, req))
 		if (req->info->local == LOCAL_SUBSCRIBE || may_be_publishing(req)) before = req;
 	if (!before) return &c->out;
 	if (before->info->local == LOCAL_SUBSCRIBE) return &before->out;
@@ -573,8 +579,7 @@ bool client_has_timed_out(const struct client_conn *c)
 
 bool client_awaits_write(const struct client_conn *c)
 {
-	for (const struct request *req = client_oldest(c); req;
-	     req = req == c->last ? NULL : req->client_next)
+	for (const struct request *req = client_oldest(c); req; req = client_next(c, req))
 		if (!(req->flags & REQ_DONE) && req->info->access != OP_READ &&
 		    !outcome_is_pop(req->info))
 			return true;

@@ -68,6 +68,17 @@ bool client_is_at_input_max(const struct client_conn *c);
 void client_inspect(struct client_conn *c, const struct route *entry, struct request *req)
     __attribute__((cold));
 
+/* The client's requests, in the order in which they came. Both return NULL at the end. */
+static inline struct request *client_oldest(const struct client_conn *c)
+{
+	return c->last ? c->last->client_next : NULL;
+}
+
+static inline struct request *client_next(const struct client_conn *c, const struct request *req)
+{
+	return req == c->last ? NULL : req->client_next;
+}
+
 static inline void client_push(struct client_conn *c, struct request *req)
 {
 	if (c->last) {

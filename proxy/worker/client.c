@@ -450,6 +450,13 @@ static void client_on_end(struct client_conn *c)
 	else client_stop_reading(c);
 }
 
+static inline void client_record_read(struct client_conn *c, size_t bytes)
+{
+	c->read_us = (uint32_t)core_now(&c->worker->core);
+	c->active_s = client_now_s(c);
+	client_count(c, POOL_client_request_bytes, bytes);
+}
+
 /* Others must not wait while many clients send a large request each. */
 static bool client_may_read_large(struct client_conn *c, size_t need)
 {
@@ -487,8 +494,7 @@ static bool client_read(struct client_conn *c, bool *full_out)
 	}
 	if (large) core->turn.large_bytes += (size_t)got;
 	else if (*full_out) c->reads_much = true;
-	c->active_s = client_now_s(c);
-	client_count(c, POOL_client_request_bytes, (uint64_t)got);
+	client_record_read(c, (size_t)got);
 	client_parse(c, b, resume);
 	return true;
 }
@@ -519,8 +525,7 @@ static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
 		if (has_ended && c->waiter) client_on_end(c);
 		else if (has_ended) client_depart(c);
 		if (got <= 0 || client_waiter_sends_too_much(c)) return;
-		c->active_s = client_now_s(c);
-		client_count(c, POOL_client_request_bytes, (uint64_t)got);
+		client_record_read(c, (size_t)got);
 	}
 	client_watch(c);
 	shortage_watch(c->worker);
@@ -738,6 +743,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	c->listener = c->home = listener;
 	c->id = w->shared->client_id_base + w->next_client_id++;
 	c->since_s = c->active_s = client_now_s(c);
+	c->read_us = (uint32_t)core_now(&w->core);
 	c->session.resp = 2;
 	c->session.is_read_only = worker_role(w, listener).is_read_only;
 	client_follow_restore(c);

@@ -131,6 +131,47 @@ START_TEST(a_client_that_hangs_up_while_the_proxy_connects_starts_it_too)
 }
 END_TEST
 
+static const struct sender {
+	const char *protocol, *request;
+	uint32_t close_ms;
+} senders[] = {
+	{ "redis", "get %s\r\n", 0 },
+	{ "redis", "client reply off\r\nset %s 1\r\n", 1000 },
+	{ "memcached", "get %s\r\n", 0 },
+	{ "memcached", "set %s 0 0 1 noreply\r\nv\r\n", 0 },
+	{ "memcached", "set %s 0 0 1 noreply\r\nv\r\n", 1000 },
+	{ "memcached", "delete %s noreply\r\n", 1000 },
+};
+
+/* With an odd _i, the connection to the server is still opening. */
+START_TEST(a_client_that_closes_without_having_waited_starts_no_gutter)
+{
+	const struct sender *sender = &senders[_i / 2];
+	if (_i % 2 == 0) start(sender->protocol, 2, HANGUP);
+	else sim_start(sender->protocol, 2, HANGUP, "");
+	fake_set_accept(SIM_PORT, ACCEPT_NEVER);
+	struct sock *c = sim_client();
+	sim_send(c, sender->request, sim_key(0, 0));
+	sim_pass_ms(sender->close_ms);
+	hang_up(c, 0);
+	ck_assert_uint_ge(sender->close_ms + ms_until_down(0), 2000);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_client_that_hangs_up_during_hello_starts_the_gutter)
+{
+	sim_start("redis", 2, HANGUP, "");
+	fake_set_accept(SIM_PORT, ACCEPT_NEVER);
+	client = sim_client();
+	sim_send(client, "hello 3\r\nget %s\r\n", sim_key(0, 0));
+	sim_pass_ms(300);
+	hang_up(client, 0);
+	ck_assert_uint_le(300 + ms_until_down(0), 720);
+	sim_stop();
+}
+END_TEST
+
 START_TEST(a_client_that_waited_for_another_server_starts_no_gutter)
 {
 	start("redis", 2, HANGUP);
@@ -378,6 +419,9 @@ int main(void)
 	tcase_add_test(t, an_error_reply_is_an_answer);
 	tcase_add_loop_test(t, a_client_that_hangs_up_starts_the_gutter_for_a_patient_one, 0, 7);
 	tcase_add_loop_test(t, a_client_that_hangs_up_while_the_proxy_connects_starts_it_too, 0, 2);
+	tcase_add_loop_test(t, a_client_that_closes_without_having_waited_starts_no_gutter, 0,
+			    2 * sizeof(senders) / sizeof(senders[0]));
+	tcase_add_test(t, a_client_that_hangs_up_during_hello_starts_the_gutter);
 	tcase_add_test(t, a_client_that_waited_for_another_server_starts_no_gutter);
 	tcase_add_test(t, a_worker_waits_no_longer_once_another_has_marked_the_server_down);
 	tcase_add_loop_test(t, the_slow_log_does_not_blame_the_gutter_server, 0, 2);

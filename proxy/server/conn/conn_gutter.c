@@ -181,19 +181,21 @@ static bool has_gutter_server(const struct pool_spec *spec)
 
 /* True if there is a reason to stop waiting for a silent server after `hangup_silence_us`, instead
  * of the usual `silence_us`. The reasons are: a worker has marked the server down, a write to the
- * server has timed out, or a waiting client has disconnected. A client that has only half-closed
- * its connection counts too, because in TCP a half-close looks like a full close. */
+ * server has timed out, or a client has waited and then disconnected. A client that closes or
+ * half-closes right after sending does not count, because it has not timed out. */
 static bool is_given_up(const struct conn *c)
 {
 	if (dest_alarms(c->dest) & ALARMS_DOWN) return true;
 	if (!c->core->departures) return false;
-	/* While this connection to the server is still opening, any disconnected client counts. The
+	/* While this connection to the server is still opening, any such client counts. The
 	 * reason is that a client can wait for this connection without having a request in the
 	 * connection's queue. For example, the proxy answers a client's HELLO 3 only after it has
 	 * learned from the servers whether they speak RESP3. */
-	if (c->state != CONN_READY) return true;
+	if (c->state != CONN_READY) return departures_have_waited(c->core);
 	for (const struct request *req = c->head; req; req = req->dest_next)
-		if (req->view && departure_is_listed(c->core, req->lane)) return true;
+		if (req->view && departure_is_listed(c->core, req->lane) &&
+		    !departure_was_at_once(c->core, req->lane))
+			return true;
 	return false;
 }
 
