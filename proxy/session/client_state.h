@@ -95,6 +95,7 @@ struct client_conn {
 	bool is_gone : 1;      /* it has closed both directions, so its replies are dropped */
 	bool has_waited : 1;   /* it has sent a blocking command */
 	uint8_t lane_turn : 2; /* enum lane_turn */
+	uint8_t yielded_s;     /* low bits of the time when its pop last let others go first */
 	uint32_t read_us;      /* low bits of the time when its input last arrived */
 };
 

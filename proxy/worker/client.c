@@ -744,6 +744,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	c->id = w->shared->client_id_base + w->next_client_id++;
 	c->since_s = c->active_s = client_now_s(c);
 	c->read_us = (uint32_t)core_now(&w->core);
+	c->yielded_s = (uint8_t)c->since_s;
 	c->session.resp = 2;
 	c->session.is_read_only = worker_role(w, listener).is_read_only;
 	client_follow_restore(c);

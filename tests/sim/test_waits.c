@@ -69,6 +69,10 @@ static void answer_for_list(struct sock *s, struct slice name, struct list *l, s
 		ck_assert(model.takes_any_order || strtoul(value.p, NULL, 10) == l->first);
 		sim_feed(s, ":%u\r\n", length + 1);
 		report_change(l);
+	} else if (resp_is(name, "rpush")) {
+		l->end++;
+		sim_feed(s, ":%u\r\n", length + 1);
+		report_change(l);
 	} else if (length > 0) {
 		sim_feed(s, "$4\r\n%04u\r\n", l->first++);
 		report_change(l);
@@ -529,6 +533,74 @@ START_TEST(a_proxy_that_always_hears_first_lets_its_rival_take_turns)
 }
 END_TEST
 
+/* The client sends a push to `key` and a pop from q together. Returns true if one round trip has
+ * brought the element. Otherwise, with `has_rival`, another proxy takes the element first. */
+static bool push_and_pop(struct sock *c, const char *key, bool has_rival)
+{
+	struct list *q = list_of(SLICE("q"));
+	sim_send(c, "RPUSH %s x\r\nBLPOP q 0\r\n", key);
+	round_trip();
+	const bool is_prompt = q->first == q->end;
+	if (!is_prompt && has_rival) {
+		q->first++;
+		run_ms(10);
+		push("q", 1);
+	}
+	run_ms(10);
+	ck_assert_uint_eq(q->first, q->end);
+	sock_take(c, c->out_n);
+	return is_prompt;
+}
+
+/* _i 0: the client pushes to another key, so its pop never waits. 1: it pushes to the same key. */
+START_TEST(a_pop_behind_a_push_needs_one_round_trip_without_rivals)
+{
+	enum { JOBS = 300, SECONDS = JOBS / 100 };
+	uint32_t delayed = 0;
+	start(1);
+	struct sock *c = sim_client();
+	sim_send(c, "LLEN q\r\n");
+	come_to_rest();
+	model.commands = 0;
+	for (uint32_t job = 0; job < JOBS; job++) {
+		if (_i == 0) push("q", 1);
+		delayed += !push_and_pop(c, _i == 0 ? "done" : "q", false);
+	}
+	ck_assert_uint_le(delayed, _i == 0 ? 0 : SECONDS);
+	ck_assert_uint_eq(model.commands, 2 * JOBS);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_pop_behind_a_push_yields_for_as_long_as_the_key_has_rivals)
+{
+	uint32_t delayed = 0;
+	start(1);
+	struct sock *c = sim_client();
+	sim_pass_ms(1000);
+	for (uint32_t job = 0; job < 100; job++) ck_assert(!push_and_pop(c, "q", true));
+	for (uint32_t job = 0; job < 90; job++) delayed += !push_and_pop(c, "q", false);
+	ck_assert_uint_le(delayed, 5);
+	sim_stop();
+}
+END_TEST
+
+/* _i 0: its time is over, 1: the client leaves. */
+START_TEST(a_waiter_can_end_while_it_yields)
+{
+	start(1);
+	struct sock *c = sim_client();
+	sim_pass_ms(1000);
+	sim_send(c, "RPUSH q x\r\nBLPOP q 0.001\r\n");
+	if (_i == 1) fake_cut(c);
+	round_trip();
+	run_ms(10);
+	if (_i == 0) sim_expect(c, ":1\r\n*2\r\n$1\r\nq\r\n$4\r\n0000\r\n");
+	ck_assert_uint_eq(model.pops, _i == 0);
+	sim_stop();
+}
+END_TEST
+
 int main(void)
 {
 	TCase *t = tcase_create("waits");
@@ -544,6 +616,9 @@ int main(void)
 	tcase_add_test(t, an_element_that_came_since_the_last_poll_beats_the_timeout);
 	tcase_add_loop_test(t, a_lost_tracker_is_replaced, 0, 3);
 	tcase_add_test(t, after_a_flush_the_keys_are_tracked_again);
+	tcase_add_loop_test(t, a_pop_behind_a_push_needs_one_round_trip_without_rivals, 0, 2);
+	tcase_add_test(t, a_pop_behind_a_push_yields_for_as_long_as_the_key_has_rivals);
+	tcase_add_loop_test(t, a_waiter_can_end_while_it_yields, 0, 2);
 	tcase_add_test(t, elements_of_clients_that_have_gone_return_in_their_order);
 	tcase_add_loop_test(t, no_schedule_loses_an_element_or_a_wakeup, 0, 10);
 	tcase_add_test(t, damaged_reports_do_no_harm);

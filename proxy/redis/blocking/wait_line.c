@@ -22,6 +22,7 @@ enum {
 	YIELD_US = 2000,
 	YIELDS_MAX = 1023,
 	LONE_WINS = 16, /* a line without known rivals yields once in so many races */
+	RIVALRY = 4,	/* after so many wins in a row, a line's rivals count as gone */
 	UNUSED_US = 1000000,
 	UNUSED_MAX = 4096,
 	UNUSED_KEY_MAX_BYTES = 1024,
@@ -107,7 +108,9 @@ static void line_begin_race(struct wait_line *l)
 {
 	l->is_racing = true;
 	l->is_yielding = l->yields_left > 0;
-	if (l->is_yielding) io_timer_set(&l->poll, YIELD_US);
+	/* The time is random, or else the same line would win whenever several yield. */
+	if (l->is_yielding)
+		io_timer_set(&l->poll, YIELD_US - core_random(core_of(l)) % (YIELD_US / 2));
 }
 
 static void line_end_race(struct wait_line *l, bool has_won)
@@ -119,9 +122,16 @@ static void line_end_race(struct wait_line *l, bool has_won)
 		return;
 	}
 	if (l->yields_left > 0) l->yield_count /= 2;
-	else if (l->yield_count > 0 || ++l->lone_wins % LONE_WINS == 0)
+	else if (l->yield_count > 0 || l->rivalry > 0 || ++l->lone_wins % LONE_WINS == 0)
 		l->yield_count = MIN(2 * l->yield_count + 1, YIELDS_MAX);
 	l->yields_left = l->yield_count;
+	l->rivalry -= l->rivalry > 0;
+}
+
+void wait_line_on_own_push(struct wait_line *l, bool has_won)
+{
+	if (!has_won) l->rivalry = RIVALRY;
+	else if (l->rivalry > 0) l->rivalry--;
 }
 
 void wait_line_on_element(struct wait_line *l, uint64_t sent_at)

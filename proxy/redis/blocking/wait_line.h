@@ -20,8 +20,9 @@
  *
  * Lines of several workers or proxies may wait for one key. They *race* for its element, and since
  * the server sends its reports in a fixed order, the same line would always win. So a line that has
- * won *yields* in the next races: it waits 2 ms before it pops. It yields for more races each time
- * that its rivals have used them all, and for fewer if it wins nevertheless.
+ * won *yields* in the next races: it waits 1 to 2 ms before it pops. It yields for more races each
+ * time that its rivals have used them all, and for fewer if it wins nevertheless. A pop that
+ * follows its own client's push would beat every report: waiter.h says when it yields.
  *
  * The fields *_at are values of a logical clock, wait_lines_tick(). If an answer sets such a field,
  * the value is the time at which the request was sent, not the time at which the answer arrived.
@@ -75,6 +76,8 @@ struct wait_line {
 	bool last_pop_hit;
 	bool is_polled;
 	bool is_racing; /* a report has come, and no answer since */
+	/* Above 0 if the key has rivals: they have lately taken what a waiter had pushed. */
+	uint8_t rivalry;
 
 	uint64_t backlog;      /* the estimated number of elements for which no pop has been sent */
 	uint32_t pops, counts; /* the numbers of pops and counts in flight */
@@ -169,6 +172,8 @@ void wait_line_rest(struct wait_line *l);
  * if the key cannot be counted, and needs a pop instead. */
 bool wait_line_count(struct wait_line *l, uint64_t since);
 
+/* Record the result of a pop that has followed its own client's push to the key. */
+void wait_line_on_own_push(struct wait_line *l, bool has_won);
 /* Record that a pop, sent at `sent_at`, has returned an element. */
 void wait_line_on_element(struct wait_line *l, uint64_t sent_at);
 /* True if the reply is nil or empty, if the request has failed, or if the server says to try again.

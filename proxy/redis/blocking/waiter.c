@@ -2,6 +2,7 @@
 #include "proxy/redis/blocking/waiter.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
@@ -16,6 +17,7 @@ enum {
 	ID_RETRY_US = 20000,
 	/* Valkey GLIDE discards a reply that comes 500 ms after the command's timeout. */
 	TOO_LATE_US = 400000,
+	YIELD_US = 4000, /* twice as long as a rival's line may yield: wait_line.h */
 };
 
 /* All waiters of a worker. */
@@ -436,6 +438,10 @@ static void pop_on_answer(struct frame *f, struct request *req, const struct ans
 		pop_on_unknown_outcome(pop, req, a);
 		return;
 	}
+	if (x->pushed == &x->places[pop->key]) {
+		wait_line_on_own_push(l, !wait_answer_is_nothing(a));
+		x->pushed = NULL;
+	}
 	if (a->err == ERR_CROSS_SLOT) {
 		if (x->client) waiter_answer(x, req, a);
 	} else if (wait_answer_is_nothing(a)) {
@@ -523,7 +529,7 @@ static void line_serve(struct wait_line *l)
 	struct wait_place *p = TAILQ_FIRST(&l->places);
 	for (; p && wait_line_may_have(l); p = TAILQ_NEXT(p, entry)) {
 		struct waiter *x = p->waiter;
-		if (x->under_way > 0) continue;
+		if (x->under_way > 0 || x->is_yielding) continue;
 		if (!place_is_ready(p)) {
 			has_idle_waiters = true;
 			continue;
@@ -622,9 +628,51 @@ static bool waiter_time_is_over(const struct waiter *x)
 	return x->until_us && x->until_us <= core_now(&x->sender.worker->core);
 }
 
-static void waiter_join_lines(struct waiter *x)
+/* True if an earlier, unanswered request of the client writes `key`. Of each request, only the
+ * beginning of its first key is known. A false match only delays a pop. */
+static bool client_is_writing(const struct client_conn *c, struct slice key)
+{
+	for (const struct request *req = client_oldest(c); req != c->last;
+	     req = client_next(c, req))
+		if (!(req->flags & REQ_DONE) && req->info->access == OP_WRITE &&
+		    req->key.n == key.n &&
+		    memcmp(req->kept_key, key.p, MIN(key.n, sizeof(req->kept_key))) == 0)
+			return true;
+	return false;
+}
+
+static const struct wait_place *waiter_find_pushed(const struct waiter *x)
+{
+	if (!x->follows_requests || !wait_command_takes(x->command)) return NULL;
+	for (const struct wait_place *p = x->places; p < x->places + x->place_count; p++)
+		if (client_is_writing(x->client, p->line->key.name)) return p;
+	return NULL;
+}
+
+static bool waiter_must_yield(const struct waiter *x)
+{
+	return x->pushed && (x->pushed->line->rivalry > 0 ||
+			     x->client->yielded_s != (uint8_t)client_now_s(x->client));
+}
+
+/* Let the waiter send its first pop. */
+static void waiter_start(struct waiter *x)
 {
 	const uint64_t now_us = core_now(&x->sender.worker->core);
+	x->is_yielding = false;
+	if (x->until_us) io_timer_set(&x->timer, x->until_us > now_us ? x->until_us - now_us : 0);
+	waiter_set_pending(x, true);
+}
+
+static void waiter_yield(struct waiter *x)
+{
+	x->is_yielding = true;
+	x->client->yielded_s = (uint8_t)client_now_s(x->client);
+	io_timer_set(&x->timer, YIELD_US);
+}
+
+static void waiter_join_lines(struct waiter *x)
+{
 	x->place_count = wait_command_awaited_count(x->command);
 	for (uint32_t i = 0; i < x->place_count; i++) {
 		struct wait_place *p = &x->places[i];
@@ -638,8 +686,9 @@ static void waiter_join_lines(struct waiter *x)
 		wait_line_join(&x->all->lines, &x->sender, x->command, i, p);
 	}
 	x->since = wait_lines_tick(&x->all->lines);
-	if (x->until_us) io_timer_set(&x->timer, x->until_us > now_us ? x->until_us - now_us : 0);
-	waiter_set_pending(x, true);
+	x->pushed = waiter_find_pushed(x);
+	if (waiter_must_yield(x)) waiter_yield(x);
+	else waiter_start(x);
 }
 
 /* Returns the id in a reply to XREVRANGE, which is [[id, [field, value, ...]]]. */
@@ -705,6 +754,12 @@ static void waiter_on_timer(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	if (x->place_count == 0) {
 		waiter_begin(x);
+		return;
+	}
+	if (x->is_yielding) {
+		/* Rivals hear of the push only when it has run. */
+		if (x->client->in_flight > 1 && !waiter_time_is_over(x)) waiter_yield(x);
+		else waiter_start(x);
 		return;
 	}
 	x->is_overdue = true;

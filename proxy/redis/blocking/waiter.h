@@ -9,6 +9,11 @@
  * found empty, the waiter is *blocked*. A blocked waiter takes from the key that gets an element
  * first, as in Redis.
  *
+ * A client may send a push and a pop of one key together, as when it returns a lock and asks for it
+ * again. Redis gives that element to a client that waits already, but clients that wait in another
+ * worker or proxy need a round trip to take it. So the new waiter *yields*: its first pop waits a
+ * moment. It does so if the key has rivals, and otherwise once a second, to find out about them.
+ *
  * Threads:   the worker's own.
  * Ownership: the client owns its waiter until the client is answered or disconnects. After that,
  *            the waiter lives on until its requests in flight have ended. If such a request returns
@@ -48,6 +53,7 @@ struct waiter {
 	/* The waiter is in the list that waiters_run() reviews. It leaves the list when it becomes
 	 * blocked, or when a pop is sent for it. */
 	bool is_pending;
+	bool is_yielding;
 	bool has_popped;
 	bool is_blocked;
 	/* All its keys have been found empty once. If a key is later created with the wrong type,
@@ -65,7 +71,9 @@ struct waiter {
 	bool is_at_last_try;
 	bool disconnects;      /* waiter_disconnect() waits for the pop in flight */
 	bool follows_requests; /* the client had earlier requests in flight when it began to wait */
-	uint32_t place_count;  /* 0 until the waiter has joined its lines */
+	/* The key that one of these requests writes, until the first pop from it ends; or NULL. */
+	const struct wait_place *pushed;
+	uint32_t place_count; /* 0 until the waiter has joined its lines */
 	struct wait_place places[];
 };
 
