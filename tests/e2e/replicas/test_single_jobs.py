@@ -8,6 +8,7 @@ import itertools
 import json
 import re
 import time
+from collections import Counter
 
 import pytest
 
@@ -23,6 +24,7 @@ from harness.processes.zookeeper import Ensemble
 DATABASES = {"celery": 1, "bullmq": 2}
 JOBS_BETWEEN_FAULTS = 300
 WAITING = 100  # jobs that are asked for and have not run
+DEATHS = 2  # of a primary: the kill and the silent host
 
 
 class SocketServer:
@@ -58,17 +60,20 @@ def failed_records(app):
     return len(re.findall(r'kombu/transport/redis.py", line \d+, in append', app.worker.log()))
 
 
-def unanswered(app, proxies):
-    """The missing jobs whose pop the dead primary has run, and has not answered."""
-    queues = [name for proxy in proxies for name in
-              re.findall(r"element of '(\w+)' may be lost: server s0 did not answer", proxy.log())]
-    found = set()
-    for job in sorted(app.missing()):
-        queue = QUEUES[int(job.split()[0]) % len(QUEUES)]
-        if queue in queues:
-            queues.remove(queue)
-            found.add(job)
-    return found
+def unanswered_pops(proxies):
+    """The queues of the pops that a dead primary may have run, and has not answered."""
+    return [name for proxy in proxies for name in
+            re.findall(r"element of '(\w+)' may be lost: server s0 did not answer", proxy.log())]
+
+
+def check_missing_jobs(app, proxies):
+    """Celery's worker has one pop in flight, or the record of one job, so the death of a primary
+    costs one job at most. BullMQ takes its jobs with scripts, and loses none."""
+    missing = app.missing()
+    assert len(missing) <= (DEATHS if app.name == "celery" else 0), f"{app.name} lacks {missing}"
+    queues = Counter(QUEUES[int(job.split()[0]) % len(QUEUES)] for job in missing)
+    unexplained = queues - Counter(unanswered_pops(proxies))
+    assert unexplained.total() <= failed_records(app), f"{app.name} lacks {missing}"
 
 
 @pytest.mark.slow
@@ -112,6 +117,8 @@ def test_no_popped_job_is_withheld_in_a_promotion_a_kill_or_a_silent_host(node_c
     fail_over(lambda _: fleet.promote())
     fleet.wait_whole()
     work()
+    assert not unanswered_pops(proxies) and not any(map(failed_records, apps)), \
+        "a planned promotion leaves no write in doubt"
     fail_over(lambda primary: primary.kill()).restart()
     fleet.wait_whole()
     work()
@@ -119,8 +126,7 @@ def test_no_popped_job_is_withheld_in_a_promotion_a_kill_or_a_silent_host(node_c
 
     def have_all_arrived():
         for app in apps:
-            lacking = app.missing() - unanswered(app, proxies)
-            assert len(lacking) <= failed_records(app), f"{app.name} lacks {lacking}"
+            check_missing_jobs(app, proxies)
         return True
     wait_for(have_all_arrived, 120, "the last jobs", every=0.2)
     with fleet.primary().raw() as c:
@@ -130,7 +136,7 @@ def test_no_popped_job_is_withheld_in_a_promotion_a_kill_or_a_silent_host(node_c
     kept = kept_by_celery(fleet.primary())
     for app in apps:
         assert set(app.runs()) <= set(map(job_line, range(app.asked)))
-        assert failed_records(app) <= 2, "a planned promotion leaves no write in doubt"
+        assert failed_records(app) <= DEATHS
         print(f"{app.name}: {app.asked} jobs, {len(app.missing() & kept)} still wait, "
               f"{len(app.missing() - kept)} lost, {failed_records(app)} failed records, "
               f"{len(app.runs()) - len(set(app.runs()))} ran twice")
