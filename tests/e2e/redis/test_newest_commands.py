@@ -86,8 +86,8 @@ def test_a_failure_does_not_pass_for_a_key_that_exists(world):
 
 def test_move_replaces(world):
     _, c = connect(world, servers(world, "valkey"), distribution="single")
-    assert c.resp_all([("SET", "k", 1), ("MOVE", "k", 1), ("SET", "k", 2),
-                       ("MOVE", "k", 1, "REPLACE"), ("SELECT", 1), ("GET", "k")])[-1] == b"$1\r\n2\r\n"
+    c.resp_all([("SET", "k", 1), ("MOVE", "k", 1), ("SET", "k", 2), ("MOVE", "k", 1, "REPLACE")])
+    assert c.resp_all([("SELECT", 1), ("GET", "k")]) == [OK, b"$1\r\n2\r\n"]
 
 
 def test_phscan_walks_a_large_path(world):

@@ -91,7 +91,8 @@ def test_members_keep_their_ttls(world, by):
     pool, sets = pool_of(world, old), {"{t}small": MEMBERS[:4], "{t}large": MEMBERS}
     for key, members in sets.items():
         timed = members[::2]
-        run(old, [("SADD", key, *members), ("SPEXPIREAT", key, FAR_MS, "MEMBERS", len(timed), *timed)])
+        run(old, [("SADD", key, *members),
+                  ("SPEXPIREAT", key, FAR_MS, "MEMBERS", len(timed), *timed)])
     move(pool, new, sets, by)
     for key, members in sets.items():
         dates = decode(new.call("SPEXPIRETIME", key, "MEMBERS", len(members), *members))
