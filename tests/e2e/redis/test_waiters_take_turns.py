@@ -13,7 +13,7 @@ from harness.processes.proxy import pool
 TURNS = 300
 # How a client returns the token, and how it takes it.
 LOCKS = {
-    "list": ([("RPUSH", "lock", "token")], ("BLPOP", "other", "lock", 0)),
+    "list": ([("RPUSH", "lock", "token")], ("BLPOP", "lock", "other", 0)),
     "sorted-set": ([("ZADD", "lock", 1, "token")], ("BZPOPMIN", "lock", 0)),
     "transaction": ([("MULTI",), ("RPUSH", "lock", "token"), ("EXEC",)], ("BLPOP", "lock", 0)),
     "script": ([("EVAL", "return redis.call('RPUSH', KEYS[1], 'token')", 1, "lock")],
