@@ -11,6 +11,7 @@ OLD_WORDS = {
     rb"(unknown command '[^'\r]*')\r": rb"\1, with args beginning with: \r",
     rb"Command 'multi' not allowed inside a transaction": rb"MULTI calls can not be nested",
     rb"Command 'watch' not allowed inside a transaction": rb"WATCH inside MULTI is not allowed",
+    rb"invalid check condition syntax": rb"wrong number of arguments for 'exec' command",
 }
 
 

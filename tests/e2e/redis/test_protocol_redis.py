@@ -51,10 +51,7 @@ def test_same_reply_resp3(targets, name):
 
 @pytest.mark.parametrize("name", [n for n in ALL if len(ALL[n]) < 4000])
 def test_same_reply_byte_by_byte(targets, name):
-    """The plain server gets the request in one piece: Valkey 9.1.0 hangs if a command comes in
-    pieces behind one that blocks."""
-    wanted = no_key_text(targets[0].ask(ALL[name]))
-    assert same(targets[1:], ALL[name], normal=no_key_text, chunks=[1] * len(ALL[name])) == wanted
+    same(targets, ALL[name], normal=no_key_text, chunks=[1] * len(ALL[name]))
 
 
 @pytest.mark.parametrize("name", ["pipeline", "mget-1000", "mget-large", "sizes", "mixed"])

@@ -359,9 +359,12 @@ def test_timeouts_have_the_servers_range(site):
     """Redis 7.0 lets a timeout overflow, and then calls it negative."""
     timeouts = ["-1", "-0.0001", "1e15", "9e15", "1e5000", "-inf", "0x10", "1e-9999", "1e-7"]
     milliseconds = [-1, 3000000000, 9000000000000000000, "1.5"]
-    if b"redis_version:7.0." not in site.real.call("INFO", "server"):
-        timeouts += ["9.223372036e15", "1e16", "1e300", "inf"]
+    about = site.real.call("INFO", "server")
+    if b"redis_version:7.0." not in about:
+        timeouts += ["1e16", "1e300", "inf"]
         milliseconds.append(2**63 - 1)
+        # This one overflows when the date is added. Redis 8.12 adds its monotonic clock instead.
+        timeouts += ["9.223372036e15"] * (b"redis_version:8.12." not in about)
     request = command("XADD", "s", "1-1", "f", "v")
     for timeout in timeouts:
         request += command("RPUSH", "q", "job") + command("BLPOP", "q", timeout)

@@ -162,12 +162,12 @@ def test_hello_does_not_wait_for_a_silent_server_that_is_marked_down(world):
 def test_hello_does_not_wait_for_a_stalled_server_that_was_never_asked(world, protocol):
     [stalled] = world.redis(1)
     stalled.pause()
-    proxy, c = connect(world, [stalled, claiming(world, b"8.10.1")], timeout_ms=600000)
+    proxy, c = connect(world, [stalled, claiming(world, b"99.0.1")], timeout_ms=600000)
     hello_version(c, protocol)
-    wait_for(lambda: hello_version(c, protocol) == b"8.10.1", 30, "the other server's version")
+    wait_for(lambda: hello_version(c, protocol) == b"99.0.1", 30, "the other server's version")
     assert proxy.metric("twinring_server_tko_workers") == 0
     stalled.resume()
-    wait_for(lambda: hello_version(c, protocol) == info_version(c) != b"8.10.1", 30,
+    wait_for(lambda: hello_version(c, protocol) == info_version(c) != b"99.0.1", 30,
              "the late answer")
 
 
