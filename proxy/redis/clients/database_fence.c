@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/core/departures.h"
 #include "proxy/core/split_pools.h"
 #include "proxy/redis/server_database.h"
 #include "proxy/redis/transaction/queued.h"
@@ -51,10 +52,11 @@ static bool wait_is_over(const struct client_conn *c)
 	return (int32_t)(now_ms(c->worker) - c->fence_until_ms) >= 0;
 }
 
-/* As in a failover, the requests of a client that has closed its connection are dropped. */
+/* The requests of a client that has waited and then closed are dropped. A client that has closed
+ * right after sending will not repeat its requests, so those wait on. */
 static bool drop_if_gone(struct client_conn *c)
 {
-	if (!c->has_left) return false;
+	if (!c->has_left || departure_was_at_once(&c->worker->core, c->id)) return false;
 	c->fence_until_ms = 0;
 	client_stop_reading(c);
 	return true;

@@ -127,10 +127,24 @@ def test_the_requests_of_a_client_that_has_left_are_dropped(world):
     ask(rig.old, N, "RPUSH", "q", "job")
     rig.push(fenced=True)
     c = send(rig.client(N), ("LPOP", "q"))
+    assert c.silent(PAUSE_S)
     c.half_close()
     assert c.to_eof() == b""
     rig.push()
     assert rig.client(N).resp("LLEN", "q") == b":1\r\n"
+
+
+@ENDS
+def test_the_writes_of_a_client_that_sends_and_closes_run(world, mapped):
+    rig = SplitRig(world)
+    rig.push(fenced=True)
+    c, reader = rig.client(N), rig.client(N)
+    rig.proxy.pause()  # so the proxy finds the writes and the end together
+    send(c, *[("INCR", "n")] * 400).close()
+    rig.proxy.resume()
+    assert reader.silent(PAUSE_S)
+    rig.push(mapped=mapped)
+    wait_for(lambda: reader.resp("GET", "n") == bulk(b"400"), 10, "all writes")
 
 
 @ENDS
