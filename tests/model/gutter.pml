@@ -50,7 +50,7 @@
  *   how the agents arrive at the verdict.
  * - Under the verdict, the proxy does not use the gutter for the server's keys. Nor does it pass
  *   over that server in the search for a gutter server. Reads and writes fail.
- * - A failed delete or overwrite leaves an optional note. A failed lock or counter leaves none.
+ * - A failed delete leaves an optional note. Any other failed write leaves none.
  * - The agent does not hear of an optional note. The note stays optional in the file and at other
  *   servers, until the proxy misses a change of the key without the verdict.
  *
@@ -522,7 +522,7 @@ inline note_gutter_value() {
 	note_copies(0, other)
 }
 
-inline fail_overwrite() {
+inline fail_delete() {
 	change_row_and_fail();
 #ifndef BUG_CUT_NOT_NOTED
 	note_optional(BIT(source));
@@ -843,7 +843,7 @@ inline request_at_gutter(p) {
 	STEP(IS_FREE(p) && MAY_WRITE(p), change_row(); write_gutter(p, NEWEST))
 	STEP(MAY_WRITE(p), change_row(); write_gutter(p, ABSENT))
 #ifdef CUT
-	STEP(IS_CUT(p), fail_overwrite())
+	STEP(IS_CUT(p), fail_delete())
 	STEP(IS_CUT(p), fail_lock())
 #endif
 #ifdef KILLS
@@ -898,7 +898,7 @@ init {
 		   STEP(MOVES && MAY_FAIL(actor) && !IS_CUT(actor), fail_in_move(actor, source))
 		   STEP(MOVES && MAY_FAIL(actor) && !IS_CUT(actor), fail_in_move(actor, owner))
 #ifdef CUT
-		   STEP(MOVES && IS_CUT(actor), fail_overwrite())
+		   STEP(MOVES && IS_CUT(actor), fail_delete())
 #endif
 		   :: NOTED(actor) -> ANY_SERVER; work_on_notes(actor, target)
 		   :: else
