@@ -13,7 +13,7 @@
 
 /* --- commands and their categories --------------------------------------------------------- */
 
-/* The same order as in Redis' ACL CAT. Those after SCRIPTING belong to the modules of Redis and
+/* The same order as in Redis' ACL CAT. Those after PATHHASH belong to the modules of Redis and
  * Valkey. A rule cannot name any other category, so that a misspelled one is noticed. */
 #define CATEGORIES(X)                 \
 	X(KEYSPACE, "keyspace")       \
@@ -29,7 +29,6 @@
 	X(HYPERLOGLOG, "hyperloglog") \
 	X(GEO, "geo")                 \
 	X(STREAM, "stream")           \
-	X(PATHHASH, "pathhash")       \
 	X(PUBSUB, "pubsub")           \
 	X(ADMIN, "admin")             \
 	X(FAST, "fast")               \
@@ -39,6 +38,7 @@
 	X(CONNECTION, "connection")   \
 	X(TRANSACTION, "transaction") \
 	X(SCRIPTING, "scripting")     \
+	X(PATHHASH, "pathhash")       \
 	X(JSON, "json")               \
 	X(SEARCH, "search")           \
 	X(TIMESERIES, "timeseries")   \
