@@ -191,7 +191,7 @@ class Forms:
             wrong = r.random() < 0.05 and not self.name.startswith("fcall")
             return r.choice(EDGES) if wrong else self.numkeys
         # Nothing expires while replies are compared: at once, or long after.
-        if "time" in name or "seconds" in name or name in ("ttl", "ms"):
+        if "time" in name or "seconds" in name or name in ("ttl", "ms", "ex", "px"):
             lifetime = r.choice((10 ** 9, 10 ** 12, 10 ** 13, 0, 0, -1, *EDGES[6:]))
             # This overflows in RESTORE, and Redis 7.4 then drops the key at a random moment.
             return 10 ** 13 if name == "ttl" and lifetime == 2 ** 63 - 1 else lifetime
