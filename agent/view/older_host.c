@@ -1,9 +1,12 @@
 #include "agent/view/older_host.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/view/view.h"
+#include "common/base/memory.h"
 
 static bool is_older(const char *release)
 {
@@ -44,25 +47,35 @@ enum store_rc older_host_read(struct store_client *c, struct older_host *found_o
 	return rc;
 }
 
-static bool has_unconfined_scripts(const struct pool_spec *p)
-{
-	for (uint32_t i = 0; p != NULL && i < p->users.count; i++)
-		if (redis_user_accepts_unconfined_scripts(p->users.list[i])) return true;
-	return false;
-}
+/* Patterns for the rules of Redis users that the previous release cannot parse. */
+#define NEW_RULES                                                                                \
+	"@(" UNCONFINED_SCRIPTS "|[+-]@@(pathhash|json|search|timeseries|bloom|cuckoo|cms|topk|" \
+	"tdigest)|[+-]@(acl?*role*|acl?digest|backup*|bitrangeintarray|bless*|blmovem|bzmove|"   \
+	"config?info|himport*|lmovem|ph*|saddex|sdiffcard|sexpire*|spersist|spexpire*|spttl|"    \
+	"sttl|sunioncard|zmove*))"
 
-/* The name of a feature that `wanted` turns on, and that the previous release lacks; or NULL. */
-static const char *find_new_feature(const struct spec *wanted, const struct pool_spec *in_force)
+enum { FEATURE_SIZE = 80 };
+
+static bool find_new_rule(const struct pool_spec *p, char rule_out[FEATURE_SIZE])
 {
-	if (has_unconfined_scripts(wanted->pool) && !has_unconfined_scripts(in_force))
-		return "the rule '" UNCONFINED_SCRIPTS "'";
-	return NULL;
+	bool is_found = false;
+	for (uint32_t i = 0; p != NULL && i < p->users.count && !is_found; i++) {
+		char *rules = xstrdup(redis_user_rules(p->users.list[i])), *rest = rules;
+		for (const char *rule = NULL; !is_found && (rule = strsep(&rest, " \t\r\n"));) {
+			is_found = fnmatch(NEW_RULES, rule, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+			if (is_found) snprintf(rule_out, FEATURE_SIZE, "the rule '%.60s'", rule);
+		}
+		free(rules);
+	}
+	return is_found;
 }
 
 bool older_host_allows(const struct older_host *found, const struct spec *wanted,
 		       const struct pool_spec *in_force, struct err_at *why_out)
 {
-	const char *what = find_new_feature(wanted, in_force);
+	char rule[FEATURE_SIZE];
+	const char *what =
+	    !find_new_rule(in_force, rule) && find_new_rule(wanted->pool, rule) ? rule : NULL;
 	if (in_force == NULL && found->kind == OLDER_HOST_FOUND) what = "a new pool";
 	if (what == NULL || found->kind == OLDER_HOST_NONE) return true;
 	snprintf(why_out->where, sizeof(why_out->where), "pool %.100s", wanted->pool->name);

@@ -563,6 +563,11 @@ const char *redis_user_name(const struct redis_user *u)
 	return u->name;
 }
 
+const char *redis_user_rules(const struct redis_user *u)
+{
+	return u->rules;
+}
+
 bool redis_user_same(const struct redis_user *a, const struct redis_user *b)
 {
 	return strcmp(a->name, b->name) == 0 &&
@@ -626,11 +631,6 @@ bool redis_user_may_run_learnt(const struct redis_user *u, uint32_t its_categori
 		if (u->category_rules[i].categories & its_categories)
 			return u->category_rules[i].runs;
 	return u->runs[ID_LEARNT];
-}
-
-bool redis_user_accepts_unconfined_scripts(const struct redis_user *u)
-{
-	return u->accepts_unconfined_scripts;
 }
 
 bool redis_user_escapes_by_scripts(const struct redis_user *u)

@@ -53,6 +53,7 @@ extern const struct setting_ops redis_users_ops, sasl_users_ops;
 const struct redis_user *redis_users_find(const struct redis_users *users, struct slice name);
 
 const char *redis_user_name(const struct redis_user *u);
+const char *redis_user_rules(const struct redis_user *u);
 /* Its place in the list. */
 uint32_t redis_user_index(const struct redis_user *u);
 /* Requests a second; 0: no limit. */
@@ -82,9 +83,8 @@ bool redis_user_may_all(const struct redis_user *u);
 bool redis_user_may_run(const struct redis_user *u, uint16_t id);
 /* For a command that only servers know. `its_categories`: bits of redis_category_named(). */
 bool redis_user_may_run_learnt(const struct redis_user *u, uint32_t its_categories);
-/* True if its rules have the word UNCONFINED_SCRIPTS. */
-bool redis_user_accepts_unconfined_scripts(const struct redis_user *u);
-/* True if the user may run scripts, is kept to some keys or databases, and lacks that word. */
+/* True if the user may run scripts, is kept to some keys or databases, and lacks the word
+ * UNCONFINED_SCRIPTS. */
 bool redis_user_escapes_by_scripts(const struct redis_user *u);
 /* False, with the reason in *why_out, if there is such a user. A user that `active` has with the
  * same rules does not count. `active` may be NULL. */

@@ -1,6 +1,8 @@
 """While a registered host runs an older release, new pools wait, and all else goes on."""
 
 import json
+import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -40,6 +42,34 @@ def test_each_command_refuses_a_new_pool_and_names_the_host(world, older):
     tree("pool", "set", "alpha", "timeout_ms=300")
     tree("agent", "deregister", "web7")
     tree("pool", "add", "p", "--from", path)
+
+
+@pytest.mark.slow
+def test_exactly_the_rules_that_the_last_release_cannot_parse_must_wait(world):
+    def names(path, pattern):
+        return set(re.findall(pattern, (env.ROOT / path).read_text()))
+    commands = names("common/proto/redis/resp_commands.def", r'\(\w+, +"([a-z_|.-]+)"')
+    categories = names("common/model/pool/redis_users.c", r'X\(\w+, "(\w+)"\)')
+    rules = ["Unconfined-Scripts", *(f"-{name}" for name in commands),
+             *(f"+@{name}" for name in categories)]
+    tree = FileTree(world)
+    tree("init")
+    tree("pool", "add", "p", "protocol=redis", "mode=storage", "servers=[127.0.0.1:1:1]")
+    tree.apply("p")
+    tree.write("agents/web7", json.dumps(HOSTS["agent"][0]))
+
+    def run(program, *words):
+        return subprocess.run([program, "-s", tree.source, *words], capture_output=True, text=True,
+                              check=False, timeout=60)
+    waiting = set()
+    for rule in rules:
+        words = ("pool", "set", "p", "--dry-run", f'redis_users={{u: "on nopass ~* {rule}"}}')
+        ours = run(env.PROXY.with_name("twinringctl"), *words)
+        theirs = run(released_programs() / "twinringctl", *words)
+        assert ours.returncode == theirs.returncode, (rule, ours.stderr, theirs.stderr)
+        if f"the rule '{rule}' needs" in ours.stderr:
+            waiting.add(rule)
+    assert {"Unconfined-Scripts", "-saddex", "+@json"} <= waiting and "-get" in rules
 
 
 @pytest.mark.slow
