@@ -32,7 +32,7 @@ def servers(module_world):
     behind, direct = module_world.redis(2)
     with redis.Redis(*direct.addr) as c:
         for name, rules in USERS.items():
-            c.execute_command("ACL", "SETUSER", name, *rules.split())
+            c.execute_command("ACL", "SETUSER", name, *rules.replace("unconfined-scripts", "").split())
     return behind, direct
 
 
