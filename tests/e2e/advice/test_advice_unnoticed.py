@@ -46,7 +46,7 @@ def test_most_hosts_includes_those_that_use_the_pool_through_routes(world, faili
     files.alpha()
     files.apply("alpha")
     proxy = {"name": "p1", "version": files.json("status")["version"], "state": "drained",
-             "listens": ["another"]}
+             "listens": ["another"], "routed": ["alpha"]}
     fault = {"server": "s1", "address": "127.0.0.1:11211", "error": "timeout",
              "since": 1700000000000}
     for number in range(3):

@@ -115,9 +115,10 @@ def test_the_writes_of_a_client_that_has_gone_are_carried_out(world, cluster, mo
            + command("INCR", move.b))
     wait_for(lambda: waits(proxy), 30, "TRYAGAIN")
     c.reset()
-    wait_for(lambda: proxy.metric("twinring_pool_client_connections") == 0, 30, "the client's end")
+    wait_for(lambda: proxy.metric("twinring_pool_client_err_total") == 1, 30, "the client's end")
     move.finish()
     wait_for(lambda: move.target.ask("MGET", move.a, move.b) == [b"1", b"2"], 30, "both writes")
+    wait_for(lambda: proxy.metric("twinring_pool_client_connections") == 0, 30, "the close")
 
 
 def test_a_command_that_waits_too_long_fails_and_never_runs(world, cluster, move):

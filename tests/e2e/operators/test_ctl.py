@@ -176,7 +176,8 @@ def test_a_pool_is_added_shown_listed_and_removed(tree):
     shown = tree.json("pool", "show", "alpha")
     assert shown["version"] == 0 and shown["spec"]["timeout_ms"] == 200 and shown["issues"] == []
     effective = json.loads(tree.out("pool", "show", "alpha", "--effective"))
-    assert effective["health"]["fall"] == 11 and len(effective["servers"]) == 3
+    assert shown["spec"]["health"]["fall"] == 11 and "fall" not in effective["health"]
+    assert effective["health"]["rise"] == 5 and len(effective["servers"]) == 3
     tree("pool", "add", "alpha", "--from", tree.file("a.yml", SPEC), expect=REFUSED)
     tree("pool", "add", "beta", "--from", "-", "protocol=redis", "mode=cache", stdin=SPEC)
     assert [(p["pool"], p["protocol"], p["servers"]) for p in tree.json("pool", "list")] == [
@@ -748,8 +749,8 @@ def test_import_keeps_names_and_meaning(tree):
             assert two.pop("mode") == "storage" and one.pop("mode") == "cache"
             assert two.pop("failover") == "error" and one.pop("failover") == "ring"
             assert two.pop("on_rejoin") == "keep" and one.pop("on_rejoin") == "flush"
-            assert one.pop("gutter_ms") == 30000
-            assert one.pop("transactions") == "split_unwatched" and "transactions" not in two
+            assert one.pop("gutter_ms") == 30000 and one.pop("default_gutter") is True
+            assert one.pop("transactions") == "atomic" and "transactions" not in two
             for group, key, cache, store in (("health", "fall", 11, 3), ("health", "rise", 5, 1),
                                              ("ejection", "cap_percent", 34, 20),
                                              ("ejection", "min_interval_ms", 0, 10000)):

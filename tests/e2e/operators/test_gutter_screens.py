@@ -50,7 +50,8 @@ def test_status_tells_what_the_hosts_report(world):
     files.apply("alpha")
     for host in ("web1", "web2", "web3"):
         files.write(f"agents/{host}", json.dumps({"host": host, "proxies": [
-            {"name": "p1", "version": files.json("status")["version"], "state": "drained"}]}))
+            {"name": "p1", "version": files.json("status")["version"], "state": "drained",
+             "listens": ["alpha"]}]}))
         files.write(f"live/{host}", "{}")
 
     def status(**reports):
