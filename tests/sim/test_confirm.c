@@ -811,7 +811,7 @@ START_TEST(the_read_of_a_short_string_waits_for_a_replica)
 {
 	struct sock *c = start_import("INCR", true), *source = fake_connection(SIM_PORT, 0);
 	ck_assert_ptr_nonnull(memmem(source->out, source->out_n, "GETRANGE", 8));
-	answer_step(0, "$2\r\n41\r\n:-1\r\n$3\r\n7.3\r\n", false);
+	answer_step(0, "$2\r\n41\r\n:-1\r\n*0\r\n$3\r\n7.3\r\n", false);
 	ck_assert(took(c, "-TRYAGAIN "));
 	ck_assert(!took_step(1, "\r\n"));
 	stop();

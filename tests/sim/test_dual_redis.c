@@ -2044,9 +2044,13 @@ static struct sock *start_after_a_string(void)
 static void asked_text(const char *key)
 {
 	answer_record(key, NIL);
-	asked_all(OLD, "GETRANGE %s 0 1000;PTTL %s;GET twinring:epoch", key, key);
+	asked_all(OLD, "GETRANGE %s 0 1000;PTTL %s;BLESS GET %s;GET twinring:epoch", key, key, key);
 }
 
+#define UNBLESSED "*0\r\n"
+#define NO_BLESS  "-ERR unknown command 'BLESS'\r\n"
+
+/* _i: the source has BLESS. */
 START_TEST(after_a_short_string_the_source_is_read_without_a_script)
 {
 	struct sock *c = start_after_a_string();
@@ -2054,7 +2058,7 @@ START_TEST(after_a_short_string_the_source_is_read_without_a_script)
 	struct scratch want = { 0 };
 	ask(c, "INCR %s", k);
 	asked_text(k);
-	sim_send(OLD, "$2\r\n41\r\n:-1\r\n" MARK);
+	sim_send(OLD, "$2\r\n41\r\n:-1\r\n%s" MARK, _i ? UNBLESSED : NO_BLESS);
 	redis_batch_put_head(&want, BATCH_RESTORE, &im, 1000, 1);
 	resp_put_bulk(&want, slice_of(k));
 	redis_batch_put_value(&want, &text, 0);
@@ -2072,14 +2076,15 @@ START_TEST(after_a_short_string_the_source_is_read_without_a_script)
 END_TEST
 
 static const char *const no_texts[] = {
-	"$0\r\n\r\n:-2\r\n" MARK,	 /* the key is absent */
-	"$0\r\n\r\n:-1\r\n" MARK,	 /* it is an empty string */
-	TEXT ":-2\r\n" MARK,		 /* it has gone between the two commands */
-	"-WRONGTYPE no\r\n:-1\r\n" MARK, /* it is a hash */
-	TEXT "-NOPERM no\r\n" MARK,	 /* its lifetime is not known */
-	TEXT ":-1\r\n$3\r\n7.4\r\n",	 /* another mark */
-	TEXT ":-1\r\n" NIL,		 /* none */
-	NULL,				 /* it is longer than move_max_bytes */
+	"$0\r\n\r\n:-2\r\n" UNBLESSED MARK,	     /* the key is absent */
+	"$0\r\n\r\n:-1\r\n" UNBLESSED MARK,	     /* it is an empty string */
+	TEXT ":-2\r\n" UNBLESSED MARK,		     /* it has gone between the two commands */
+	"-WRONGTYPE no\r\n:-1\r\n" UNBLESSED MARK,   /* it is a hash */
+	TEXT "-NOPERM no\r\n" UNBLESSED MARK,	     /* its lifetime is not known */
+	TEXT ":-1\r\n*1\r\n$8\r\nNO-EVICT\r\n" MARK, /* it has a flag of BLESS */
+	TEXT ":-1\r\n" UNBLESSED "$3\r\n7.4\r\n",    /* another mark */
+	TEXT ":-1\r\n" UNBLESSED NIL,		     /* none */
+	NULL,					     /* it is longer than move_max_bytes */
 };
 
 START_TEST(any_other_key_needs_the_script_and_so_does_the_next)
@@ -2091,7 +2096,7 @@ START_TEST(any_other_key_needs_the_script_and_so_does_the_next)
 		if (i == 0) asked_text(key);
 		else answer_record(key, NIL);
 		if (i == 0 && no_texts[_i]) sim_send(OLD, "%s", no_texts[_i]);
-		else if (i == 0) sim_send(OLD, "$1001\r\n%01001d\r\n:-1\r\n" MARK, 0);
+		else if (i == 0) sim_send(OLD, "$1001\r\n%01001d\r\n:-1\r\n" UNBLESSED MARK, 0);
 		silent(NEW);
 		asked_dump_alone(key);
 		sim_send(OLD, DUMP);
@@ -2363,7 +2368,7 @@ int main(void)
 	tcase_add_test(t, one_read_in_256_imports_its_key);
 	tcase_add_test(t, reads_in_hold_go_together);
 	tcase_add_loop_test(t, the_keys_of_one_turn_share_their_scripts, 0, 2);
-	tcase_add_test(t, after_a_short_string_the_source_is_read_without_a_script);
+	tcase_add_loop_test(t, after_a_short_string_the_source_is_read_without_a_script, 0, 2);
 	tcase_add_loop_test(t, any_other_key_needs_the_script_and_so_does_the_next, 0,
 			    sizeof(no_texts) / sizeof(no_texts[0]));
 	tcase_add_test(t, the_rules_are_the_models);

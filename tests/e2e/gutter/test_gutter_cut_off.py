@@ -163,6 +163,7 @@ def test_requests_fail_and_only_deletes_leave_a_delete(world, plane, protocol):
     fleet.set.append(replaced)
     assert fleet.here.values(fleet.keys_at(1)) == fleet.there.values(KEYS) == {b"7"}
     assert fleet.proxy.metric("twinring_server_cut_off") == 1
+    assert fleet.proxy.stats()["p"]["s0"]["optional_deletes"] >= len(fleet.deleted)
     wait_for(lambda: f"{fleet.agent.id} cannot reach s0" in fleet.ctl("status").stdout
              and "at the gutter" not in fleet.ctl("status").stdout, 20, "the status")
     assert "being served" not in fleet.ctl("status").stdout
